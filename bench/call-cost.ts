@@ -125,7 +125,7 @@ for (const [index, checkout] of [HERE, ...positionals.map((path) => resolve(path
   const subject = await start(checkout, index)
   for (const shape of SHAPES) {
     const wanted = WARM_UP_CALLS
-    for (let calls = 0; calls < (shape.inFlight === 1 ? 1000 : wanted); )
+    for (let calls = 0; calls < (shape.inFlight === 1 ? 1000 : wanted);)
       calls += (await subject.measure(shape, 1000)).calls
   }
   subjects.push(...(values.metrics === true && index === 0 ? withMetrics(subject) : [subject]))

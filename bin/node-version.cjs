@@ -4,9 +4,7 @@
 const { engines } = require('../package.json')
 
 const wanted = engines.node.replace('>=', '')
-const [major, minor] = wanted.split('.').map(Number)
-const here = process.versions.node.split('.').map(Number)
-if (here[0] < major || (here[0] === major && here[1] < minor))
+if (Number.parseInt(process.versions.node, 10) < Number(wanted))
   throw new Error(
     `actor-mesh needs Node ${wanted} or newer, this is ${process.versions.node}: get it from https://nodejs.org`,
   )

@@ -2,8 +2,8 @@
 // `Omit`, `Pick` and `extends` leave in a type.
 
 import { join } from 'node:path'
-import { isInterfaceDeclaration } from 'typescript/unstable/ast/is'
-import { API, type Checker, type Project, SymbolFlags, type Type } from 'typescript/unstable/sync'
+import { isInterfaceDeclaration } from 'typescript/ast/is'
+import { API, type Checker, type Project, SymbolFlags, type Type } from 'typescript/sync'
 
 export interface Member {
   readonly name: string
@@ -24,7 +24,7 @@ export class Docstrings {
     const config = join(root, 'tsconfig.build.json')
     this.#root = root
     this.#api = new API({ cwd: root })
-    this.#project = this.#api.updateSnapshot({ openProjects: [config] }).getProject(config)!
+    this.#project = this.#api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config)!
     this.#checker = this.#project.checker
   }
 

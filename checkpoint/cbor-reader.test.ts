@@ -3,7 +3,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { Decoder, Encoder } from 'cbor-x'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readPlain } from './cbor-reader.ts'
 import { writePlain } from './cbor-writer.ts'
@@ -11,7 +11,7 @@ import { decode, decodeUser, encode } from './records/codec.ts'
 
 const plain = new Encoder({ useRecords: false, mapsAsObjects: true, tagUint8Array: true })
 
-test('values and messages are read as cbor-x reads them', () => {
+test('values and messages are read as cbor-x reads them', async () => {
   const library = new Decoder({ useRecords: true, mapsAsObjects: false, copyBuffers: true })
   const key = fc.string({ unit: 'grapheme' })
   const value = fc.anything({
@@ -29,7 +29,7 @@ test('values and messages are read as cbor-x reads them', () => {
     withSet: true,
     withTypedArray: true,
   })
-  fc.assert(
+  await fc.assert(
     fc.property(value, (original) => {
       const written = encode(original)
       expect(decode(written)).toEqual(library.decode(written))
@@ -188,12 +188,12 @@ test('the special forms cannot express impossible values', () => {
     expect(() => read(...content)).toThrow('no kind that is known')
 })
 
-test('bytes never decode to more items than there are bytes', () => {
+test('bytes never decode to more items than there are bytes', async () => {
   const count = (value: unknown): number =>
     typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)
       ? Object.values(value).reduce<number>((sum, item) => sum + count(item), 1)
       : 1
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
       let value: unknown
       try {

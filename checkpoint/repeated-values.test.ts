@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { writePlain } from './cbor-writer.ts'
 import { partsOf } from './large-parts.ts'
@@ -101,7 +101,7 @@ test('[both-ends-remember-alike] through refused frames, pauses, freed buffers, 
     isFull: fc.boolean(),
     pauseMs: fc.constantFrom(0, 0, 0, REMEMBERED_MS / 2),
   })
-  const property = fc.asyncProperty(fc.array(step, { minLength: 30, maxLength: 60 }), async (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 30, maxLength: 60 }), async (steps) => {
     const connection = new Connection(5 * LARGE)
     for (const { chosen, isEncoded, isFull, pauseMs } of steps) {
       const parts = chosen.map((n) => values[n]!)
@@ -189,11 +189,11 @@ describe('bytes that no sender writes are refused', () => {
   })
 })
 
-test('the parts of any bytes are those bytes', () => {
+test('the parts of any bytes are those bytes', async () => {
   const starts = fc.uint8Array({ maxLength: 12 })
   const property = fc.property(starts, fc.constantFrom(0, 0x41, 0x81, 0x9a, 0xc1), (start, rest) => {
     const bytes = Buffer.concat([start, Buffer.alloc(LARGE, rest)])
     expect(Buffer.concat(partsOf(bytes)).equals(bytes)).toBe(true)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })

@@ -72,8 +72,8 @@ test('a data directory that cannot be written is a problem and exit 1', async ()
 })
 
 test.each([
-  ['22.17.1', 'problem'],
   ['20.20.2', 'problem'],
-  ['22.18.0', 'ok'],
-  ['24.0.0', 'ok'],
+  ['24.21.0', 'problem'],
+  ['26.0.0', 'ok'],
+  ['100.0.0', 'ok'],
 ])('node %s: %s', (version, state) => expect(checkNode(version).state).toBe(state))

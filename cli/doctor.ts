@@ -24,7 +24,7 @@ export interface DoctorCheck {
   readonly text: string
 }
 
-const MIN_NODE = [22, 18] as const
+const MIN_NODE = 26
 const MIN_FREE_BYTES = 200 * 1024 * 1024
 /** A spinning disk syncs in about 10 ms. Slower disks delay calls noticeably. */
 const SLOW_SYNC_MS = 50
@@ -52,14 +52,12 @@ export const doctorCommand: CommandSpec = {
 const MARK = { ok: 'ok      ', warning: 'warning ', problem: 'PROBLEM ' } as const
 
 export function checkNode(version: string): DoctorCheck {
-  const [major = 0, minor = 0] = version.split('.').map(Number)
-  const ok = major > MIN_NODE[0] || (major === MIN_NODE[0] && minor >= MIN_NODE[1])
-  return ok
+  return Number.parseInt(version, 10) >= MIN_NODE
     ? { name: 'node', state: 'ok', text: version }
     : {
         name: 'node',
         state: 'problem',
-        text: `${version}, but ${MIN_NODE.join('.')} or newer is needed: see https://nodejs.org`,
+        text: `${version}, but ${MIN_NODE} or newer is needed: see https://nodejs.org`,
       }
 }
 

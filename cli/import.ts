@@ -81,7 +81,7 @@ Nothing is imported if a line is malformed. A line that its class or a unique in
     const outcome: ImportTotals = { imported: 0, deleted: 0, skipped: 0, failed: [] }
     await importAll(run, linesIn(read(), new Set(last.values())), outcome)
     // A later line may have freed a unique value.
-    for (let before = Number.POSITIVE_INFINITY; outcome.failed.length < before; ) {
+    for (let before = Number.POSITIVE_INFINITY; outcome.failed.length < before;) {
       before = outcome.failed.length
       const { taken = [], other = [] } = Object.groupBy(outcome.failed, ({ error }) =>
         error.code === 'TAKEN' ? 'taken' : 'other',

@@ -29,7 +29,7 @@ test('a Node that is too old prints one line and exits with 9', async () => {
   expect(result).toEqual({
     code: 9,
     out: '',
-    err: 'mesh: actor-mesh needs Node 22.18 or newer, this is 20.20.2: get it from https://nodejs.org\n',
+    err: 'mesh: actor-mesh needs Node 26 or newer, this is 20.20.2: get it from https://nodejs.org\n',
   })
 })
 
@@ -43,9 +43,7 @@ test.each([
   const ended = promisify(execFile)(process.execPath, [...ON_OLD_NODE, '-e', program])
   await expect(ended).rejects.toMatchObject({
     code: 1,
-    stderr: expect.stringContaining(
-      'Error: actor-mesh needs Node 22.18 or newer, this is 20.20.2: get it from',
-    ),
+    stderr: expect.stringContaining('Error: actor-mesh needs Node 26 or newer, this is 20.20.2: get it from'),
   })
 })
 

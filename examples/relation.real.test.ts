@@ -2,7 +2,7 @@
 
 import { Actor, index, type Workflow } from 'actor-mesh'
 import { createTestMesh } from 'actor-mesh/test'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { endsOf, pair, Relation, removePairs } from './relation.ts'
 
@@ -155,9 +155,9 @@ test('another name is refused with advice, and leaves nothing', async () => {
   expect(await left()).toEqual([])
 })
 
-test('a name gives back its ends, whatever they are, and a pair has no second name', () => {
+test('a name gives back its ends, whatever they are, and a pair has no second name', async () => {
   const text = fc.string({ unit: fc.constantFrom('a', ':', '%', '3A', '3a', '25', '/', 'é'), minLength: 1 })
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, text, (from, to, name) => {
       expect(endsOf(pair(from, to))).toEqual({ from, to })
       const ends = endsOf(name)

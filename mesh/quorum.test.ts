@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { majority, majorityLength } from './quorum.ts'
 
@@ -13,8 +13,8 @@ function dumbMajorityLength(lengths: readonly number[]): number {
   return 0
 }
 
-test('majorityLength agrees with counting', () => {
-  fc.assert(
+test('majorityLength agrees with counting', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(12), { minLength: 1, maxLength: 7 }), (lengths) => {
       expect(majorityLength(lengths)).toBe(dumbMajorityLength(lengths))
     }),

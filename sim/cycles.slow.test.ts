@@ -1,7 +1,7 @@
 // Random groups of actors that pay each other by calls, all at the same time. Every caller soon gets an answer, and no
 // money appears or is lost. If no cycles are possible, no call is refused.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
@@ -71,7 +71,7 @@ test('random waits between actors: each call is soon answered or refused, and a 
   timeout: 300_000,
 }, async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 1, max: 1_000_000 }), gifts, async (seed, all) => {
+    fc.property(fc.integer({ min: 1, max: 1_000_000 }), gifts, async (seed, all) => {
       const codes = await giveAll(seed, all)
       expect(codes.filter((code) => code !== 'REENTRANT_CALL')).toEqual([])
       counts.refused += codes.length
@@ -87,7 +87,7 @@ test('without cycles, no call is refused, however long the queues are', {
   timeout: 300_000,
 }, async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 1, max: 1_000_000 }), gifts, async (seed, all) => {
+    fc.property(fc.integer({ min: 1, max: 1_000_000 }), gifts, async (seed, all) => {
       const down = all.map((gift) => ({ ...gift, way: [...new Set(gift.way)].sort() }))
       expect(await giveAll(seed, down)).toEqual([])
     }),

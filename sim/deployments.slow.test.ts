@@ -132,7 +132,7 @@ test('[hold-in-proportion]: a call that hangs does not hold up its method at oth
   await mesh.clock.run(1000)
   const waits: number[] = []
   const buyOften = async (): Promise<void> => {
-    for (const end = mesh.clock.now + 20_000; mesh.clock.now < end; ) {
+    for (const end = mesh.clock.now + 20_000; mesh.clock.now < end;) {
       const began = mesh.clock.now
       await cart(neighbour).checkout(100)
       waits.push(mesh.clock.now - began)

@@ -1,6 +1,6 @@
 // Commands of every kind, with extreme values in every field. Whatever the registry takes, it stays usable.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, isHashed, logKey, typeOfActor } from '../mesh/ids.ts'
 import { applyIssued } from '../mesh/registry/apply.ts'
@@ -105,12 +105,12 @@ test.each(Object.keys(readers))('[append-only-valid-commands]: each field of %s'
   for (const command of samples.flatMap((usual) => extremesOf(usual, BYTES))) staysUsableAfter([command])
 })
 
-test('[append-only-valid-commands]: sequences of usual and extreme commands', () => {
+test('[append-only-valid-commands]: sequences of usual and extreme commands', async () => {
   const storable = EXTREME.filter(
     (command) => !registryCodec.whyUnreadable({ boot, n: 1, lowWaterMark: 1, command }),
   )
   const command = fc.oneof(fc.constantFrom<unknown>(...USUAL), fc.constantFrom(...storable))
-  fc.assert(fc.property(fc.array(command, { maxLength: 40, size: 'max' }), staysUsableAfter), {
+  await fc.assert(fc.property(fc.array(command, { maxLength: 40, size: 'max' }), staysUsableAfter), {
     numRuns: 200,
   })
 })

@@ -2,7 +2,7 @@
 // objects in memory. All answers and the final states must be the same [no-acknowledged-call-is-lost],
 // [exactly-once-in-state], [atomic-calls].
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { ActorRef } from '../node/api/actor.ts'
@@ -265,7 +265,7 @@ test('[no-acknowledged-call-is-lost], [exactly-once-in-state], [atomic-calls]: r
 }, async () => {
   const numRuns = Number(process.env['PROGRAMS'] ?? 12)
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: 1, max: 1_000_000 }), steps, async (seed, program) => {
+    fc.property(fc.integer({ min: 1, max: 1_000_000 }), steps, async (seed, program) => {
       const at = await ActorMesh.of(PEERS, { seed, types: [Account] })
       await new Program(at).run(program)
       at.end()

@@ -27,7 +27,8 @@ services:
     secrets: [mesh]
     # /readyz says that any one other machine may stop now. So when "up --wait" has ended, the next machine can be updated.
     healthcheck:
-      test: [CMD, node, -e, "fetch('http://127.0.0.1:9464/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+      test:
+        [CMD, node, -e, "fetch('http://127.0.0.1:9464/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
       interval: 10s
       timeout: 8s
       start_period: 5m

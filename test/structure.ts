@@ -227,7 +227,7 @@ export function checkKernelTests(files: readonly SourceFile[]): Violation[] {
   const imports = files.map((file) => ({ path: file.path, targets: targetsOf(file) }))
   const loaders = new Set<string>()
   const loadsModule = (path: string): boolean => path.startsWith('node/modules/') || loaders.has(path)
-  for (let known = -1; known < loaders.size; ) {
+  for (let known = -1; known < loaders.size;) {
     known = loaders.size
     for (const { path, targets } of imports) if (targets.some(loadsModule)) loaders.add(path)
   }

@@ -23,7 +23,7 @@ jobs:
           fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - name: The checks and tests of each change, as root for their network namespaces
         run: sudo env "PATH=$PATH" CI=true bash .ci/run
 
@@ -46,7 +46,7 @@ jobs:
           fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run demo
       - run: npx vitest run node/ops/control/socket.real.test.ts

@@ -3,7 +3,7 @@ name: Nightly
 
 on:
   schedule:
-    - cron: '17 2 * * *'
+    - cron: "17 2 * * *"
   workflow_dispatch:
 
 permissions:
@@ -20,7 +20,7 @@ jobs:
           fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - name: All tests, as root for their network namespaces
         run: sudo env "PATH=$PATH" CI=true bash .ci/run --night
 
@@ -34,6 +34,6 @@ jobs:
           fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - run: npm run sim:mutants

@@ -3,7 +3,7 @@ name: Newest dependencies
 
 on:
   schedule:
-    - cron: '17 4 * * 1'
+    - cron: "17 4 * * 1"
   workflow_dispatch:
 
 permissions:
@@ -20,7 +20,7 @@ jobs:
           fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm update --package-lock-only --ignore-scripts
       - name: All tests, as root for their network namespaces
         run: sudo env "PATH=$PATH" CI=true bash .ci/run --night
@@ -36,7 +36,7 @@ jobs:
           fetch-depth: 0 # tests install earlier releases from their commits
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - run: npm audit --omit=dev
       - if: ${{ !cancelled() }}
         run: npm update --package-lock-only --ignore-scripts && npm audit --omit=dev

@@ -138,7 +138,7 @@ const mixOf = (usages: readonly Usage[]): string => JSON.stringify(mix(usages))
 /** Samples until nothing shrinks any more: retired journals are deleted and compacted in the background. */
 async function quiescent(net: Testnet, sample: () => Promise<readonly Usage[]>): Promise<readonly Usage[]> {
   let usages = await sample()
-  for (let still = 0; still < 5; ) {
+  for (let still = 0; still < 5;) {
     await sleep(SAMPLE_MS)
     const before = usages
     usages = await sample()

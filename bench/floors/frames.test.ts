@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Asker, FrameReader, framed, TurnWriter } from './frames.ts'
 import { Group } from './group.ts'
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-test('frames arrive unchanged, however the bytes are split', () => {
-  fc.assert(
+test('frames arrive unchanged, however the bytes are split', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 20 }),
       fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 }),

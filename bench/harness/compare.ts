@@ -90,7 +90,7 @@ const MOST_WARM_UPS = 6
 
 async function warmUp(subject: Subject, forMs: number, wanted: number): Promise<void> {
   const since = performance.now()
-  for (let calls = 0; performance.now() - since < forMs * (calls < wanted ? MOST_WARM_UPS : 1); )
+  for (let calls = 0; performance.now() - since < forMs * (calls < wanted ? MOST_WARM_UPS : 1);)
     calls += (await subject.measure()).count
 }
 

@@ -23,7 +23,7 @@ export async function drive(call: (n: number) => Promise<unknown>, plan: Plan): 
   const until = start + plan.forMs
   let issued = 0
   const lane = async (): Promise<void> => {
-    for (let at = performance.now(); at < until; ) {
+    for (let at = performance.now(); at < until;) {
       await call(issued++)
       const ended = performance.now()
       if (ended >= countFrom) times.push(ended - at)
@@ -77,7 +77,7 @@ export async function paced(
   void Promise.allSettled([event]).then(() => {
     isOver = true
   })
-  for (let dueMs = 0; !isOver; ) {
+  for (let dueMs = 0; !isOver;) {
     await sleep(1)
     for (const now = elapsed(); dueMs <= now; dueMs += 1000 / perSecond) calls.push(timed(dueMs))
   }

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { measured, quantile, spread } from './statistics.ts'
 
@@ -18,8 +18,8 @@ test.each([
   ).toBe(expected)
 })
 
-test('a quantile is the smallest value that enough of the others do not exceed', () => {
-  fc.assert(
+test('a quantile is the smallest value that enough of the others do not exceed', async () => {
+  await fc.assert(
     fc.property(
       fc.array(ms, { minLength: 1 }),
       fc.double({ min: 0, max: 1, noNaN: true }),

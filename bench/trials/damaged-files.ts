@@ -121,7 +121,7 @@ class Mesh {
   /** Writes until the peer has a new table and a new file of blobs, which have blocks of the present journal. */
   async #fillTable(host: number, peer: number): Promise<void> {
     const table = () => newest(this.#net.peer(peer).dir, 'store/logs/db/*.sst')
-    for (const before = table(); table() === before; ) await this.#add(host, 800_000)
+    for (const before = table(); table() === before;) await this.#add(host, 800_000)
     await this.#healed()
   }
 

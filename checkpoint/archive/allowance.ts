@@ -13,7 +13,7 @@ const HEAP_SHARE = 1 / 4
 /** An upper estimate of the bytes that decoding `content` allocates. It stops counting above `most`, and never throws. */
 function decodedBytes(content: Uint8Array, most: number): number {
   let total = content.length
-  for (let at = 0; at < content.length && total <= most; ) {
+  for (let at = 0; at < content.length && total <= most;) {
     const first = content[at++]!
     const [major, short] = [first >> 5, first & 0x1f]
     let count = short < IN_1 ? short : 0

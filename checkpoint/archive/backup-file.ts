@@ -147,7 +147,7 @@ export class BackupFile implements ObjectStore {
 
   async #read(position: number, length: number): Promise<Buffer> {
     const bytes = Buffer.allocUnsafe(length)
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const { bytesRead } = await this.#handle.read(bytes, done, length - done, position + done)
       if (bytesRead === 0) return bytes.subarray(0, done)
       done += bytesRead

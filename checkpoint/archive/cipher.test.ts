@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Cipher } from './cipher.ts'
 
@@ -8,9 +8,9 @@ const LABEL = '1/manifests/0000000001'
 const REFUSED = /unable to authenticate|too short/
 const text = (words: string): Uint8Array => Buffer.from(words)
 
-test('[ciphertext-bound-to-label] a text can be decrypted with its own label, and with no other', () => {
+test('[ciphertext-bound-to-label] a text can be decrypted with its own label, and with no other', async () => {
   const labels = fc.constantFrom('', 'peer', 'timelines/1', 'timelines/11', LABEL)
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), labels, labels, (bytes, written, read) => {
       const encrypted = cipher.encrypt(written, bytes)
       expect(Buffer.from(cipher.decrypt(written, encrypted))).toEqual(Buffer.from(bytes))

@@ -227,7 +227,7 @@ export class PartStore {
       fetched.catch(() => {}) // It is awaited later, or not needed any more.
       return { end: from + window.length, fetched }
     }
-    for (let at = 0, next = fetch(0); at < parts.length; ) {
+    for (let at = 0, next = fetch(0); at < parts.length;) {
       const { end, fetched } = next
       next = fetch(end)
       for (const stored of (await fetched).flat()) {

@@ -96,7 +96,7 @@ export const isLargeOf05 = (body: LargeBody): boolean =>
 
 /** The frames of a large snapshot of 0.5, each with its present content. */
 export function* framesOf05(body: LargeBody): Generator<Uint8Array, void> {
-  for (let at = 1; at < body.length; ) {
+  for (let at = 1; at < body.length;) {
     const frame = frameAt(body, at)
     at += LENGTH_BYTES + frame.length
     const isChunk = CHUNK_BEGINS.every((byte, n) => frame[n] === byte)

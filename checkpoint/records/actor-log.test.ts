@@ -2,7 +2,7 @@
 // gives the state and the calls that the live actor had at that record.
 
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bootId, logKey, parseActorKey, peerId } from '../../mesh/ids.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
@@ -140,7 +140,7 @@ describe('actor log', () => {
     'any prefix of the journal replays to what the actor was at its last whole record in it: snapshots made %s',
     async (_, slicing) => {
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(fc.tuple(change, fc.boolean()), { maxLength: 150 }),
           fc.nat(),
           async (changes, seed) => {

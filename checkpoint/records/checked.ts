@@ -185,9 +185,7 @@ class ValueChecker {
     else if (isPlainDate(value, type)) this.#withoutProperties(value, 'a Date')
     else if (types.isPromise(value)) this.#refuse('a promise that was not awaited')
     else if (nameOf(type) === 'Float16Array')
-      this.#refuse(
-        'a Float16Array, which Node.js 22 lacks (keep a Uint16Array, and make the view in the method)',
-      )
+      this.#refuse('a Float16Array (keep a Uint16Array, and make the view in the method)')
     else this.#refuse(`an instance of ${nameOf(type)}`)
   }
 

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { Encoder } from 'cbor-x'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { decode, decodeUser, encode, encodeUser, UnserialisableValue } from './codec.ts'
 
@@ -39,8 +39,8 @@ const { value } = fc.letrec((tie) => ({
 }))
 
 describe('codec', () => {
-  test('plain data comes back unchanged', () => {
-    fc.assert(
+  test('plain data comes back unchanged', async () => {
+    await fc.assert(
       fc.property(value, (original) => {
         expect(isDeepStrictEqual(decodeUser(encodeUser(original, 'value'), undefined), original)).toBe(true)
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { actorKey } from '../../mesh/ids.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
@@ -49,7 +49,7 @@ test('[read-only-committed]: wherever an inventory begins, and in whatever order
   })
   const requests = fc.array(fc.tuple(fc.nat(3), fc.nat(1000)), { size: 'medium' })
   await fc.assert(
-    fc.asyncProperty(records, fc.integer({ min: 1, max: 3 }), requests, async (written, perBlock, asked) => {
+    fc.property(records, fc.integer({ min: 1, max: 3 }), requests, async (written, perBlock, asked) => {
       const parts = written.flatMap(partsOf)
       const blocks = [...Map.groupBy(parts, (_, n) => Math.floor(n / perBlock)).values()]
       const { find } = await inventoryOf(blocks)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { parseActorKey } from '../../mesh/ids.ts'
 import { CallTable } from './call-table.ts'
@@ -44,8 +44,8 @@ const calls = new CallTable().toData()
 const HEAD = { actor: parseActorKey('T/a'), incarnation: 1, epoch: 1, sequence: 1, kind: 'snapshot' } as const
 
 describe('large snapshots', () => {
-  test('a value that was split into pieces and parts comes back unchanged', () => {
-    fc.assert(
+  test('a value that was split into pieces and parts comes back unchanged', async () => {
+    await fc.assert(
       fc.property(
         value,
         fc.integer({ min: 1, max: 300 }),

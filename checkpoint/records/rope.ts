@@ -110,7 +110,7 @@ export class RopeWriter {
   }
 
   #gather(bytes: Uint8Array): void {
-    for (let from = 0; from < bytes.length; ) {
+    for (let from = 0; from < bytes.length;) {
       const taken = bytes.subarray(from, from + this.#leafBytes - this.#size)
       this.#gathered.push(taken)
       this.#size += taken.length
@@ -163,7 +163,7 @@ export class RopeReader {
     if (length > this.#left) throw new Error('a record that ends in the middle')
     this.#left -= length
     const leaves: Uint8Array[] = []
-    for (let wanted = length; wanted > 0; ) {
+    for (let wanted = length; wanted > 0;) {
       const leaf = must(this.#leaves[this.#leaf], 'a leaf with the unread bytes')
       const taken = leaf.subarray(this.#at, this.#at + wanted)
       if (taken.length > 0) leaves.push(taken)

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { actorCaller, logKey, parseActorKey } from '../../mesh/ids.ts'
 import { ActorLog } from './actor-log.ts'
@@ -75,8 +75,8 @@ const contentsOf = (queue: TaskQueue) => [
 ]
 
 describe('taskQueue', () => {
-  test('[task-queue-replays]: a replay of deltas, or of a snapshot, gives the task queue that the live actor had', () => {
-    fc.assert(
+  test('[task-queue-replays]: a replay of deltas, or of a snapshot, gives the task queue that the live actor had', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.array(change, { minLength: 1, maxLength: 3 }), { maxLength: 60 }),
         (records) => {

@@ -94,7 +94,7 @@ const ITEM_BYTES: Readonly<Record<number, number>> = {
 /** The heap that the items of an encoded value would take, with the characters of its strings only if asked. Allocates nothing. */
 export function weightOfItems(encoded: Uint8Array, withCharacters = false): number {
   let weight = 0
-  for (let at = 0; at < encoded.length; ) {
+  for (let at = 0; at < encoded.length;) {
     const first = encoded[at++] ?? 0
     const major = first >> 5
     let count = first & 0x1f

@@ -330,7 +330,7 @@ export class BlockFile {
   #laidOut(run: readonly Proof[], head: TreeHead): { extents: readonly Extent[]; end: number } {
     const extents: Extent[] = []
     let end = 0
-    for (let from = 0; from < run.length; ) {
+    for (let from = 0; from < run.length;) {
       const first = run[from]!
       const table = this.#tables.tableOf(first.blockNumber)
       const proofs = run.slice(from, from + table.end - first.blockNumber)
@@ -427,7 +427,7 @@ export class BlockFile {
     to: number,
     isWanted: (entry: BlockFileEntry) => boolean | 'last',
   ): AsyncGenerator<Signed> {
-    for (let next = from, end = to; next < end; ) {
+    for (let next = from, end = to; next < end;) {
       const count = Math.min(end - next, WINDOW_BLOCKS, this.#tables.tableOf(next).end - next)
       const table = await readAt(file, this.#tables.entryPosition(next), count * ENTRY_BYTES)
       const window: BlockFileEntry[] = []

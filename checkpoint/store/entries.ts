@@ -53,7 +53,7 @@ export function entryAt(bytes: Buffer, kind: Buffer, offset: number): FileEntry 
  * header, which may hold users' bytes that look like thousands of headers.
  */
 export function* entriesBehind(bytes: Buffer, kind: Buffer, offset: number): Generator<FileEntry> {
-  for (let at = bytes.indexOf(kind, offset); at !== -1; ) {
+  for (let at = bytes.indexOf(kind, offset); at !== -1;) {
     const entry = entryAt(bytes, kind, at)
     if (typeof entry === 'object') yield entry
     const end = endOf(bytes, kind, at)

@@ -464,7 +464,7 @@ export class OpenLog {
   }
 
   async #settle(): Promise<void> {
-    for (let left = this.#waiting.length; left > 0; ) {
+    for (let left = this.#waiting.length; left > 0;) {
       let count = 0
       for (let bytes = 0; count < left && bytes < SETTLED_BYTES; count++)
         bytes += this.#waiting[count]!.byteLength
@@ -570,7 +570,7 @@ export class OpenLog {
   ): AsyncGenerator<[number, Buffer]> {
     let leftBytes = wantedBytes
     let window = windowFor(this.byteLength / Math.max(1, this.settledLength), FIRST_WINDOW, leftBytes)
-    for (let start = from; start < to; ) {
+    for (let start = from; start < to;) {
       const end = Math.min(to, start + window)
       const reads = await this.#shared.gate.pass(() => {
         const reader = this.core.core.state.storage.read()

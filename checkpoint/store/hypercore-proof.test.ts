@@ -1,7 +1,7 @@
 // Tests the proof codec against hypercore itself, and with random bytes.
 
 import { randomBytes } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { blockOf, decodeProof, encodeProof, treeOf, verifyProofs } from './hypercore-proof.ts'
 import { openHypercoreStore } from './hypercore-store.ts'
@@ -26,7 +26,7 @@ it('decodes what it encoded, for every shape of tree', async () => {
   await store.close()
 })
 
-it('rejects any bytes that are no proof with InvalidProof, and nothing else', () => {
+it('rejects any bytes that are no proof with InvalidProof, and nothing else', async () => {
   const key = randomBytes(32)
   const anything = fc.oneof(
     fc.uint8Array({ maxLength: 400 }),
@@ -38,7 +38,7 @@ it('rejects any bytes that are no proof with InvalidProof, and nothing else', ()
       return bytes
     }),
   )
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (bytes) => {
       let code = 'none'
       try {

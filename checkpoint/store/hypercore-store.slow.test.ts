@@ -61,7 +61,7 @@ it('a scan in steps fetches each large block once, and a proof only one more blo
     return reader
   })
   const fetched = () => fetches.splice(0).flatMap(({ mock }) => mock.calls).length
-  for (let at = 0; at < 12; ) at += (await log.read(at, 12, 190_000)).length
+  for (let at = 0; at < 12;) at += (await log.read(at, 12, 190_000)).length
   expect(fetched()).toBe(12)
   expect(await log.prove(0, 12, 190_000)).toHaveLength(1)
   expect(fetched()).toBe(2)

@@ -16,7 +16,7 @@ export class RepairGate {
 
   /** `work` must be repeatable, and must not pass the gate itself. */
   async pass<Result>(work: () => Promise<Result>): Promise<Result> {
-    for (let isRepaired = false; ; ) {
+    for (let isRepaired = false; ;) {
       while (this.#repairing !== undefined) await this.#repairing
       try {
         return await this.#run(work)

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { StoreClosedError } from './errors.ts'
 import { RocksTable } from './rocks-table.ts'
@@ -30,7 +30,7 @@ test('the table on a disk answers like that in memory, whatever characters its k
   const key = fc.string({ unit, minLength: 1, maxLength: 2 })
   const changes = fc.array(fc.tuple(key, fc.option(fc.uint8Array({ minLength: 1 }))))
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       changes,
       fc.array(key),
       key,

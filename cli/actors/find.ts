@@ -70,7 +70,7 @@ async function untilReady(
 ): Promise<void> {
   const { dataDir, json, timeout = WAIT_MS } = run.options<Options>()
   const deadline = performance.now() + timeout
-  for (let said = ''; ; ) {
+  for (let said = ''; ;) {
     const status = await run.services.control(dataDir).send('POST /v1/index/status', asked)
     const { ready, rows, why } = status
     if (ready) return run.io.err(caveats(asked.type, status))

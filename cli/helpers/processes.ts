@@ -238,7 +238,7 @@ export async function joinPrimary(io: Io): Promise<OwnWorker> {
 
 /** The holder waits for the other workers, whose hand-over passes through it. Otherwise each would take the directory over first. */
 async function untilLast(node: MeshNode, workers: readonly number[], timeoutMs: number): Promise<void> {
-  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline; ) {
+  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
     const { attached, processes = [] } = node.admin.status()
     if (attached || !processes.some(({ pid }) => pid !== process.pid && workers.includes(pid))) return
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))

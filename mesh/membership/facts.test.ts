@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { bootId, peerId } from '../ids.ts'
 import {
@@ -42,16 +42,16 @@ const facts = fc
   )
   .map((parts) => fact(...parts))
 
-test('[facts-totally-ordered] views that saw the same facts in any order, any number of times, are equal', () => {
+test('[facts-totally-ordered] views that saw the same facts in any order, any number of times, are equal', async () => {
   const merge = (seen: readonly Fact[]) =>
     seen.reduce((best, next) => (compareFacts(next, best) > 0 ? next : best))
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(facts, { minLength: 1, maxLength: 12 }),
-      fc.infiniteStream(fc.nat(100)),
+      fc.iterator(fc.nat(100), { minLength: Number.POSITIVE_INFINITY }),
       (seen, order) => {
         const other = [...seen, ...seen]
-          .map((f) => ({ f, at: order.next().value }))
+          .map((f) => ({ f, at: order.next().value! }))
           .sort((x, y) => x.at - y.at)
         expect(compareFacts(merge(seen), merge(other.map(({ f }) => f)))).toBe(0)
       },
@@ -60,7 +60,7 @@ test('[facts-totally-ordered] views that saw the same facts in any order, any nu
   )
 })
 
-test('the answer to a rival supersedes it, is about this boot, alive, and sane', () => {
+test('the answer to a rival supersedes it, is about this boot, alive, and sane', async () => {
   const rivals = fc
     .tuple(
       fc.oneof(fc.nat(3), fc.constantFrom(MAX_STARTED_AT - 1, 0.5)),
@@ -70,7 +70,7 @@ test('the answer to a rival supersedes it, is about this boot, alive, and sane',
     )
     .map((parts) => fact(...parts))
   const own = fact(1, '1', 1, 'alive')
-  fc.assert(
+  await fc.assert(
     fc.property(rivals, (rival) => {
       const answer = outrank(own, rival)
       if (compareFacts(rival, own) <= 0) expect(answer).toBeUndefined()

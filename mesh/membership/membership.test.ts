@@ -1,6 +1,6 @@
 // One machine, step by step.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bootId, peerId } from '../ids.ts'
 import { BURST_MS, OVERLOAD_MS } from './health.ts'
@@ -333,7 +333,7 @@ describe('a link that carries nothing', () => {
   /** What is done while nothing comes from b, and c reaches it. */
   const forwarded = (bench: Bench): readonly MembershipEffect[] => {
     const effects: MembershipEffect[] = []
-    for (const end = bench.now + 2000; bench.now < end && relinked(effects).length === 0; )
+    for (const end = bench.now + 2000; bench.now < end && relinked(effects).length === 0;)
       for (const e of bench.run(25, ['c'])) {
         effects.push(e)
         if (e.type === 'send' && e.message.kind === 'pingReq')
@@ -599,8 +599,8 @@ describe('[membership-never-throws] anything from peers', () => {
     fc.constant({ type: 'tick' as const }),
   )
 
-  test('never throws, and leaves this peer alive, its boot its own, and the table sorted', () => {
-    fc.assert(
+  test('never throws, and leaves this peer alive, its boot its own, and the table sorted', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(input, fc.nat(600)), { maxLength: 60 }), (inputs) => {
         const bench = new Bench()
         for (const [next, passed] of inputs) {

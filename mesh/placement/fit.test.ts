@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, type PeerId, peerId, peerOfBoot } from '../ids.ts'
 import { withClasses } from '../test-support/classes.ts'
@@ -41,8 +41,8 @@ function dumbly(shards: readonly HostedShard[], peers: readonly Peer[]): Owners 
   return owners
 }
 
-test('[owner-meets-constraints], [owner-preference-order]: any batch of any shards: the owners are those of the rules in words', () => {
-  fc.assert(
+test('[owner-meets-constraints], [owner-preference-order]: any batch of any shards: the owners are those of the rules in words', async () => {
+  await fc.assert(
     fc.property(anyPeers(), anyShards(), (peers, shards) => {
       const expected = new Map([...dumbly(shards, peers)].map(([key, { owner }]) => [key, owner]))
       expect(assignOwners(shards, candidatesOf(peers, new Map()))).toEqual(expected)
@@ -51,8 +51,8 @@ test('[owner-meets-constraints], [owner-preference-order]: any batch of any shar
   )
 })
 
-test('[owner-meets-constraints] on peers that have shards already, nothing is overcommitted, and who is left out has a cause', () => {
-  fc.assert(
+test('[owner-meets-constraints] on peers that have shards already, nothing is overcommitted, and who is left out has a cause', async () => {
+  await fc.assert(
     fc.property(anyPeers(), anyShards(), anyShards(), (peers, early, late) => {
       const owners = dumbly(early, peers)
       const renamed = late.map((shard) => ({ ...shard, key: actorKey(shard.type, `late ${shard.key}`) }))

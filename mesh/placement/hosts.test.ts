@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
 import { Occupancy } from './occupancy.ts'
@@ -69,9 +69,9 @@ test('a holder of the journal wins until it is twice as busy as the mean and a f
   expect(choose(mesh(20), ['gone'])).not.toBe('a')
 })
 
-test('any batch: able owners, nothing left out that has one, evenly spread over equal hosts', () => {
+test('any batch: able owners, nothing left out that has one, evenly spread over equal hosts', async () => {
   const hosts = fc.uniqueArray(fc.constantFrom(...'abcdefgh'), { minLength: 1, maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(hosts, fc.nat(80), fc.nat(20), (peers, count, already) => {
       const candidates = peers.map((peer) => host(peer, { shards: already }))
       const shards = Array.from({ length: count }, (_, i) => shard(`${i}`))
@@ -84,9 +84,9 @@ test('any batch: able owners, nothing left out that has one, evenly spread over 
   )
 })
 
-test('any batch with holders: the busiest stays within the holders’ margin', () => {
+test('any batch with holders: the busiest stays within the holders’ margin', async () => {
   const load = fc.nat(30)
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(load, { minLength: 2, maxLength: 8 }),
       fc.nat(100),

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
 import { chooseMoves, type Move } from './rebalance.ts'
@@ -95,8 +95,8 @@ const change = fc
     ),
   )
 
-test('[move-needs-reason] [moves-converge] [moves-keep-constraints] after any joins and leaves there is an end to moves, each is for the better, and none breaks a rule', () => {
-  fc.assert(
+test('[move-needs-reason] [moves-converge] [moves-keep-constraints] after any joins and leaves there is an end to moves, each is for the better, and none breaks a rule', async () => {
+  await fc.assert(
     fc.property(
       anyShards(30),
       fc.array(change, { minLength: 1, maxLength: 12 }),

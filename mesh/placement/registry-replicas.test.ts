@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { peerId, storeId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
@@ -53,8 +53,8 @@ const setting = fc.record({
   head: fc.constantFrom(...'abcdefghz').map(peerId),
 })
 
-test('whoever is present, there are never fewer replicas than copies, and a set just chosen needs no change', () => {
-  fc.assert(
+test('whoever is present, there are never fewer replicas than copies, and a set just chosen needs no change', async () => {
+  await fc.assert(
     fc.property(setting, ({ candidates, current, head }) => {
       const able = candidates.filter(canKeepNow).length
       fc.pre(able > 0 || current.length > 1)

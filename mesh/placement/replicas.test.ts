@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { peerId, storeId } from '../ids.ts'
 import type { JournalClass, Replica } from '../log-types.ts'
@@ -81,8 +81,8 @@ describe('[no-zone-has-majority]', () => {
     }),
   )
 
-  test('from any replicas, a journal is spread after one change at most, if the present peers allow it', () => {
-    fc.assert(
+  test('from any replicas, a journal is spread after one change at most, if the present peers allow it', async () => {
+    await fc.assert(
       fc.property(withCurrent, ({ q, current }) => {
         const able = q.candidates.filter((each) => canKeepNow(each) && mayKeep(each, q.spec))
         const chosen = chooseReplicas(q)
@@ -94,8 +94,8 @@ describe('[no-zone-has-majority]', () => {
     )
   })
 
-  test('[replica-choice-is-stable]: so is a cold segment, which then stays where it is', () => {
-    fc.assert(
+  test('[replica-choice-is-stable]: so is a cold segment, which then stays where it is', async () => {
+    await fc.assert(
       fc.property(withCurrent, ({ q, current }) => {
         const wanted = { ...q.spec, replicas: Math.max(1, q.spec.replicas) }
         const able = q.candidates.filter((each) => canKeepNow(each) && mayKeep(each, wanted))
@@ -131,8 +131,8 @@ describe('[no-zone-has-majority]', () => {
 })
 
 describe('chooseReplicas', () => {
-  test('any request: able stores of different peers, as many as there are, the host first', () => {
-    fc.assert(
+  test('any request: able stores of different peers, as many as there are, the host first', async () => {
+    await fc.assert(
       fc.property(request, (q) => {
         const chosen = chooseReplicas(q)
         const able = q.candidates.filter(
@@ -163,8 +163,8 @@ describe('chooseReplicas', () => {
     )
   })
 
-  test('[replica-choice-is-stable]: a set just chosen needs no change', () => {
-    fc.assert(
+  test('[replica-choice-is-stable]: a set just chosen needs no change', async () => {
+    await fc.assert(
       fc.property(request, (q) => {
         const replicas = chooseReplicas(q)
         if (replicas.length > 0) expect(replicasNeedChange({ ...q, replicas })).toBe(false)
@@ -173,8 +173,8 @@ describe('chooseReplicas', () => {
     )
   })
 
-  test('does not depend on the order of candidates', () => {
-    fc.assert(
+  test('does not depend on the order of candidates', async () => {
+    await fc.assert(
       fc.property(request, (q) => {
         const reversed = { ...q, candidates: [...q.candidates].reverse() }
         expect(chooseReplicas(reversed)).toEqual(chooseReplicas(q))

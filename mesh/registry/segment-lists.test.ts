@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { madeUpRegistry } from '../test-support/made-up-registry.ts'
 import { packLists, unpackLists } from './segment-lists.ts'
@@ -26,8 +26,8 @@ const segment = fc
     }),
   )
 
-test('any lists survive a snapshot, with their order and their repeats', () => {
-  fc.assert(
+test('any lists survive a snapshot, with their order and their repeats', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(segment, { size: 'medium' })), (lists) => {
       expect(unpackLists(packLists(lists, journals), journals)).toEqual(lists)
     }),
@@ -62,11 +62,11 @@ test('a new term keeps the lists that are unchanged, and follows the others', ()
     )
 })
 
-test('[retire-only-unneeded]: after any edits, a journal is listed exactly if a list has it', () => {
+test('[retire-only-unneeded]: after any edits, a journal is listed exactly if a list has it', async () => {
   const edit = fc.tuple(fc.nat(2), fc.nat(5), fc.nat(3), fc.array(segment, { maxLength: 3 }))
   const { shards } = made()
   const rows = [...shards.values()]
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(edit), (edits) => {
       shards.clear()
       for (const [n, at, removed, added] of edits) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, type BootId, bootId, peerId } from '../ids.ts'
 import { ShardTable } from './shard-table.ts'
@@ -37,8 +37,8 @@ function counted(entries: readonly ShardEntry[], boot: BootId) {
   }
 }
 
-test('after any changes the sums are those of the entries, and of a copy made of them', () => {
-  fc.assert(
+test('after any changes the sums are those of the entries, and of a copy made of them', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof({ weight: 4, arbitrary: entry }, fc.integer({ min: 0, max: 5 }))),
       (changes) => {

@@ -38,7 +38,7 @@ export function madeUpRegistry(size: { bytes: number; types: number; deployments
       const boot = bootOf(host, deployment)
       const status = deployment === size.deployments ? 'live' : 'dead'
       table.boots.set(boot, { boot, store: replicas[host]!.store, status })
-      for (let left = Math.ceil(size.bytes / size.deployments / replicas.length); left > 0; ) {
+      for (let left = Math.ceil(size.bytes / size.deployments / replicas.length); left > 0;) {
         const bytes = Math.min(left, Math.ceil(journalBytesFor(journals.coldBytes, defaultMeshSettings)))
         const [ordinal, length] = [table.nextOrdinal++, Math.ceil(bytes / BLOCK_BYTES)]
         const key = logKey(id(ordinal, 64))

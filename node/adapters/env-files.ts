@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
+// Not beyond version 13: the next one runs `$(…)` in a value, such as a password, as a command.
 import { expand } from 'dotenv-expand'
 import { isFile } from '../loader/paths.ts'
 

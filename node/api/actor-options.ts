@@ -22,10 +22,7 @@ type Inferred = string & {}
  * A relaxed method that returns `this.checkpoint()` runs again while that checkpoint is being stored. Its next checkpoint waits.
  */
 export type Durability =
-  | 'synced'
-  | 'manual'
-  | Inferred
-  | { readonly everyMs?: number; readonly everyCalls?: number }
+  'synced' | 'manual' | Inferred | { readonly everyMs?: number; readonly everyCalls?: number }
 
 /** What one method is, in `options.methods` of its class. A method without an entry is an ordinary write. */
 export interface MethodOptions {

@@ -116,14 +116,7 @@ export interface BusyActor extends ActorName {
 
 /** The kinds of work that share one budget, so that calls come first. */
 export type BackgroundWork =
-  | 'compaction'
-  | 'inventory'
-  | 'copying'
-  | 'passivation'
-  | 'scrubbing'
-  | 'backup'
-  | 'backfill'
-  | 'migration'
+  'compaction' | 'inventory' | 'copying' | 'passivation' | 'scrubbing' | 'backup' | 'backfill' | 'migration'
 
 /** The background work of one peer. */
 export interface BackgroundMetrics {

@@ -540,7 +540,7 @@ test('sockets outlast the holder, the take-over by their own process, and its re
   bob.subscribe((message, broadcast) => shared.add(broadcast) && heard.push(message))
   let [sent, waits] = [0, 0]
   const talk = async (count: number) => {
-    for (const end = sent + count; sent < end; ) if (!ada.send(sent++) && ++waits) await ada.drained()
+    for (const end = sent + count; sent < end;) if (!ada.send(sent++) && ++waits) await ada.drained()
   }
   await talk(500)
   await soon(() => heard.length).toBe(500)

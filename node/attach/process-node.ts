@@ -549,7 +549,7 @@ class ProcessNode {
     const { holding } = this.#tenancy
     // The code of an actor must not wait for the end of its own peer.
     if (holding && currentScope() !== undefined && this.#peer() === holding) return run(holding)
-    for (let ended: Channel | undefined; ; ) {
+    for (let ended: Channel | undefined; ;) {
       const isThere = () =>
         isHolding() || (this.#tenancy.channel?.isOpen === true && this.#tenancy.channel !== ended)
       const { holderWatch } = this.#tenancy

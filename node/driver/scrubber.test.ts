@@ -22,7 +22,7 @@ test('[scrub-follows-the-clock]: processes that each live for a fraction of a ro
       return [new Uint8Array(BLOCK_BYTES)] // The reader owns what a store returns.
     },
   }
-  for (const until = clock.now() + 8 * ROUND_MS; clock.now() < until && unread.size > 0; ) {
+  for (const until = clock.now() + 8 * ROUND_MS; clock.now() < until && unread.size > 0;) {
     const scrubber = new Scrubber(store, clock, new Background(clock, 1000), () => LOGS)
     await clock.run(ROUND_MS / 7)
     scrubber.stop()

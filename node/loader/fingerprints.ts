@@ -7,7 +7,7 @@
 import { readFileSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname } from 'node:path'
-import { initSync, parse } from 'es-module-lexer'
+import { parse } from 'es-module-lexer'
 import type { Sliced } from '../../checkpoint/records/slices.ts'
 import { compile, isCode, isLoadable } from './compile.ts'
 import { frameworkAliases } from './framework.ts'
@@ -60,7 +60,6 @@ function importsOf(file: string, project: Project): readonly string[] {
 }
 
 function specifiersIn(code: string): readonly string[] {
-  initSync()
   const [imports] = parse(code)
-  return imports.flatMap(({ n: specifier }) => specifier ?? [])
+  return imports.flatMap((each) => (each.type === 'dynamic' && each.glob ? [] : (each.specifier ?? [])))
 }

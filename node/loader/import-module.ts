@@ -24,7 +24,6 @@ import {
   type SourceFile,
 } from './known-code.ts'
 import { isOfThisPackage, isOwn, Project } from './project.ts'
-import { usualLoad } from './usual-load.ts'
 
 export interface Imported {
   /** The URL of the module, without symbolic links. */
@@ -303,7 +302,7 @@ function registerHooks(main: PackageEntry): void {
       const own = app?.load(url)
       if (own !== undefined) return own
       try {
-        return usualLoad(url, context, next)
+        return next(url, context)
       } finally {
         app?.check(fileURLToPath(url))
       }

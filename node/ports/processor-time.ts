@@ -9,9 +9,7 @@ const TICK_MS = 10
 const msOf = ({ user, system }: NodeJS.CpuUsage): number => (user + system) / 1000
 
 function read(at: number) {
-  const processMs = msOf(process.cpuUsage())
-  // Node.js 22.18 lacks `threadCpuUsage`.
-  return { at, processMs, threadMs: process.threadCpuUsage ? msOf(process.threadCpuUsage()) : processMs }
+  return { at, processMs: msOf(process.cpuUsage()), threadMs: msOf(process.threadCpuUsage()) }
 }
 
 let reading = read(performance.now())

@@ -2,8 +2,8 @@ import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Fifo } from './fifo.ts'
 
-test('a Fifo behaves like an array', () => {
-  fc.assert(
+test('a Fifo behaves like an array', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.option(fc.nat(), { freq: 2 }), { size: 'medium' }), (steps) => {
       const [fifo, array] = [new Fifo<number>(), [] as number[]]
       for (const step of steps) {

@@ -44,7 +44,7 @@ export async function loads(sandbox: Sandbox, files: readonly string[]): Promise
 export async function trySeeds(sandbox: Sandbox, seeds: number): Promise<Seen> {
   let steps = 0
   let crash: Seen | undefined
-  for (let first = 1; first <= seeds; ) {
+  for (let first = 1; first <= seeds;) {
     const { failed, ended } = await runSeeds(sandbox, first, seeds)
     for (const { seed, outcome, problems, steps: own } of failed) {
       first = seed + 1

@@ -1,6 +1,6 @@
 // Draws a random program of a given style (styles.ts) with fast-check.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { link } from './link.ts'
 import { everyOp, type Fault, type Op, type OpKind, type Program, TYPES } from './program.ts'
 import { AIM, SKETCHES } from './sketches.ts'
@@ -272,5 +272,7 @@ function styleOf(seed: number, upgrades: boolean): fc.Arbitrary<Style> {
 }
 
 /** The program of a seed. `upgrades`: it begins under the last release. */
-export const programOf = (seed: number, upgrades = false): Program =>
-  fc.sample(styleOf(seed, upgrades).chain(programsOf), { seed, numRuns: 1, unbiased: true })[0]!
+export const programOf = async (seed: number, upgrades = false): Promise<Program> =>
+  (
+    await fc.sample(styleOf(seed, upgrades).chain(programsOf), { seed, numRuns: 1, plugins: [fc.unbiased()] })
+  )[0]!

@@ -46,7 +46,7 @@ function numberOf(name: 'seeds' | 'first' | 'upgrade-every' | 'seed'): number {
 async function showOne(): Promise<boolean> {
   const ofSeed = (seed: number) => programOf(seed, seed % numberOf('upgrade-every') === 0)
   const whole = await check(
-    values.replay === undefined ? ofSeed(numberOf('seed')) : JSON.parse(values.replay),
+    values.replay === undefined ? await ofSeed(numberOf('seed')) : JSON.parse(values.replay),
   )
   const checked = values.shrink ? await shrunk(whole) : whole
   say(describe(checked, true))

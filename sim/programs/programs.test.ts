@@ -229,7 +229,7 @@ test.each<[string, Program]>([
 })
 
 test('a program that is printed and read again has the same run', async () => {
-  const program = programOf(1)
+  const program = await programOf(1)
   const first = await check(program)
   const second = await check(JSON.parse(JSON.stringify(program)))
   expect(first.log.length).toBeGreaterThan(5)
@@ -239,8 +239,8 @@ test('a program that is printed and read again has the same run', async () => {
 test('shrinking leaves only what a failure needs', async () => {
   const hasPayment = ({ app }: Program): boolean => everyOp(app).some(({ kind }) => kind === 'pay')
   let seed = 1
-  while (!hasPayment(programOf(seed))) seed++
-  const { app, faults } = await shrink(programOf(seed), async (program) => hasPayment(program))
+  while (!hasPayment(await programOf(seed))) seed++
+  const { app, faults } = await shrink(await programOf(seed), async (program) => hasPayment(program))
   expect(faults).toEqual([])
   expect(everyOp(app).length).toBeLessThan(5)
   expect(everyOp(app).at(-1)).toEqual({ kind: 'pay', id: expect.any(String) })

@@ -25,7 +25,7 @@ export async function runSeries(options: SeriesOptions): Promise<Summary> {
   const end = performance.now() + forMs
   const summary = new Summary()
   for (let seed = first; seed < first + count && performance.now() < end; seed++) {
-    const checked: Checked = await check(programOf(seed, seed % upgradeEvery === 0))
+    const checked: Checked = await check(await programOf(seed, seed % upgradeEvery === 0))
     const [finding] = checked.findings
     const isNewKind = finding !== undefined && !summary.findings.has(finding.kind)
     summary.add(checked)

@@ -1,7 +1,7 @@
 // Makes a failing program small. fast-check drives the search, but its own shrinkers would renumber the operations, and so move the
 // faults. These candidates keep all IDs: each lacks one item or one optional field, or has a script in place of its operation.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Op, OpKind, Program } from './program.ts'
 
 const REQUIRED: readonly string[] = ['kind', 'id', 'at', 'seed', 'peers', 'isTame', 'upgrades']
@@ -59,11 +59,11 @@ class Shrinkable extends fc.Arbitrary<Program> {
   }
 
   /** Goes on where the last candidate was found, because the earlier ones have just been tried. */
-  shrink(program: Program, from: unknown): fc.Stream<fc.Value<Program>> {
+  shrink(program: Program, from: unknown): IteratorObject<fc.Value<Program>> {
     const candidates = [...smallerObjects(program)]
       .filter(isRunnable)
       .map((each, at) => new fc.Value(each, at))
-    return fc.Stream.of(...candidates.slice(Number(from)), ...candidates.slice(0, Number(from)))
+    return [...candidates.slice(Number(from)), ...candidates.slice(0, Number(from))].values()
   }
 }
 
@@ -72,7 +72,13 @@ export async function shrink(
   program: Program,
   fails: (program: Program) => Promise<boolean>,
 ): Promise<Program> {
-  const passes = fc.asyncProperty(new Shrinkable(program), async (candidate) => !(await fails(candidate)))
-  const { counterexample } = await fc.check(passes, { numRuns: 1 })
-  return counterexample?.[0] ?? program
+  const passes = fc.property(new Shrinkable(program), async (candidate) => !(await fails(candidate)))
+  let smallest = program
+  const keepSmallest: fc.Plugin<[Program]> = () => ({
+    onAllRunsComplete({ counterexample }) {
+      smallest = counterexample?.[0] ?? program
+    },
+  })
+  await fc.assert(passes, { numRuns: 1, noDefaultPlugins: true, plugins: [keepSmallest] })
+  return smallest
 }

@@ -2,7 +2,7 @@
 // rare ones (swarm testing). So a broad program has a random half of all features. But a rule of reruns often shows only if three or
 // four features meet in one method, just before a crash. So most programs are small, and have the few features of one theme.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { FAULTS, type Fault, type Op } from './program.ts'
 
 /** Kinds of operations, and forms of them. Every program can have calls. */

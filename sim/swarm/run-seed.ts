@@ -152,7 +152,7 @@ async function taskQueues(world: World): Promise<void> {
   }
   // The task queue of a moving actor is invisible until its next owner has read it.
   const end = world.now + TASK_QUEUES_MS
-  for (let owners = ''; owners === '' || owners !== ownersOf(world); ) {
+  for (let owners = ''; owners === '' || owners !== ownersOf(world);) {
     owners = ownersOf(world)
     const calls = work.actors.map(({ type, name }) =>
       work.runtimes

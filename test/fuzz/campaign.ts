@@ -70,7 +70,7 @@ export class Campaign {
   async run(): Promise<this> {
     const { module = import.meta.resolve('./targets.ts'), seed, forMs, rounds, only = [] } = this.#options
     const untilMs = forMs === undefined ? undefined : Date.now() + forMs
-    for (const without: string[] = []; ; ) {
+    for (const without: string[] = []; ;) {
       const directory = mkdtempSync(join(tmpdir(), 'fuzz-'))
       const job = { module, seed: seed + without.length, untilMs, rounds, only, without, directory }
       const fatal = await this.#fuzz(job).finally(() => rmSync(directory, { recursive: true }))

@@ -39,5 +39,4 @@ export interface UpRequest {
 }
 /** The supervisor's answer: the last message is one of these. */
 export type UpAnswer =
-  | { readonly kind: 'up' }
-  | { readonly kind: 'failed'; readonly code: string; readonly message: string }
+  { readonly kind: 'up' } | { readonly kind: 'failed'; readonly code: string; readonly message: string }

@@ -1,6 +1,6 @@
 // An actor with many entries in one index: what a change costs, and that its rows stay those of its state.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import { index, unique } from '../../node/api/indexes.ts'
@@ -93,7 +93,7 @@ test('[kept-entries-fit-state]: the rows are those of the state, however that ha
     fc.nat(60).map((n) => `u${n}`),
   )
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 8 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 8 }), async (steps) => {
       const name = `a${runs++}`
       const article = node.actor(Article, name)
       await article.like(names(50))

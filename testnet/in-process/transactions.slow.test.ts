@@ -405,7 +405,7 @@ describe('[obstacle-comes-first], while an attempt takes its first locks', () =>
   }
 
   async function pass(mesh: TestMesh, seconds: number): Promise<void> {
-    for (const end = mesh.now + seconds * 1000; mesh.now < end; ) await mesh.advance(100)
+    for (const end = mesh.now + seconds * 1000; mesh.now < end;) await mesh.advance(100)
   }
 
   test('a long wait for the obstacle does not count as slow code', async () => {

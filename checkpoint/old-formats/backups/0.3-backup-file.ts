@@ -160,7 +160,7 @@ export class OldBackupFile {
   /** Reads bytes of a block again. Synchronous, because an actor has thousands of tiny records. */
   read(position: number, length: number): Buffer {
     const buffer = Buffer.allocUnsafeSlow(length)
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const got = readSync(this.#handle.fd, buffer, done, length - done, position + done)
       if (got === 0) throw new UnreadableOldBackup('its end is missing')
       done += got
@@ -190,7 +190,7 @@ export class OldBackupFile {
     if (length > this.#size - this.#position)
       throw new UnreadableOldBackup('it is damaged, or its end is missing')
     const buffer = Buffer.alloc(length)
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const { bytesRead } = await this.#handle.read(buffer, done, length - done, this.#position + done)
       if (bytesRead === 0) throw new UnreadableOldBackup('its end is missing')
       done += bytesRead

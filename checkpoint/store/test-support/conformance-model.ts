@@ -1,7 +1,7 @@
 // A simple second implementation, with which the acceptance suite compares stores: its logs are arrays of strings. A
 // script runs on two stores that take each other's blocks. In between they restart, are killed, and lose their power.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect } from 'vitest'
 import { peerId } from '../../../mesh/ids.ts'
 import type { LogKey, StoreHardState } from '../../mesh-types.ts'

@@ -1,7 +1,7 @@
 // The acceptance suite of the LogStore port: its contract as tests. Every implementation runs it, including the one in
 // memory. Only tests may import this file, because it needs vitest.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { bootId, logKey, peerId } from '../../../mesh/ids.ts'
 import type { LogKey } from '../../mesh-types.ts'
@@ -512,7 +512,7 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
 
   it(`${name}: random operations agree with a dumb model, restarts included`, async () => {
     await fc.assert(
-      fc.asyncProperty(operations, async (script) => {
+      fc.property(operations, async (script) => {
         const model = new StoreModel()
         await runOperations(script, model, [await disk(), await disk()])
       }),
@@ -522,7 +522,7 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
 
   it(`${name}: random operations agree with a dumb model through kills and power failures`, async () => {
     await fc.assert(
-      fc.asyncProperty(crashes, async (script) => {
+      fc.property(crashes, async (script) => {
         await runOperations(script, new StoreModel(), [await crashableDisk(), await crashableDisk()])
       }),
       // Shrinking would start as many processes again for each step. The failed script is printed, and is short.

@@ -86,7 +86,7 @@ export async function afterKill(directory: string): Promise<string> {
   // CORESTORE would show that the store is a copy, and Windows copies no locked file.
   const filter = (path: string): boolean => !/\b(CORESTORE|LOCK|lock)$/.test(path)
   // rocksdb works in the background, so this copies until nothing has changed meanwhile.
-  for (let before = ''; ; ) {
+  for (let before = ''; ;) {
     const files = await readdir(join(directory, 'logs', 'db'))
     if (before === files.join()) break
     await rm(copy, { recursive: true, force: true })

@@ -75,7 +75,7 @@ spec:
             - --secret-file=/secret/mesh.secret
           # Makes glibc give freed buffers back. With more than 1 GiB of memory, leave it out.
           env:
-            - { name: MALLOC_MMAP_THRESHOLD_, value: '131072' }
+            - { name: MALLOC_MMAP_THRESHOLD_, value: "131072" }
           # PROXIES, MESH_ARCHIVE with its credentials, and your app's own settings.
           envFrom:
             - secretRef: { name: mesh-env }

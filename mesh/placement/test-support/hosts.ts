@@ -1,7 +1,7 @@
 // Random peers and shards for placement tests, and a naive second implementation of the rules, written from
 // docs/reference/options-and-errors.md.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type ActorKey, actorKey, type BootId, bootId, type PeerId, peerId } from '../../ids.ts'
 import { withClasses } from '../../test-support/classes.ts'
 import { Places } from '../hosts.ts'

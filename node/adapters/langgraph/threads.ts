@@ -97,7 +97,7 @@ export class GraphThreads {
 
   async delete(thread: string): Promise<void> {
     await outside(() => this.#thread(thread).drop())
-    for (let hasMore = true; hasMore; ) hasMore = await outside(() => this.#thread(thread).sweep())
+    for (let hasMore = true; hasMore;) hasMore = await outside(() => this.#thread(thread).sweep())
   }
 
   /** The newest come first. `wanted` is how many the caller expects to take. */
@@ -123,7 +123,7 @@ export class GraphThreads {
 
   /** Goes from child to child, and at a fork to the newest ([latest-has-no-child]). */
   async lastDescendant({ generation, record }: FoundCheckpoint): Promise<FoundCheckpoint> {
-    for (const seen = new Set<string>(); !seen.has(record.id); ) {
+    for (const seen = new Set<string>(); !seen.has(record.id);) {
       seen.add(record.id)
       const query = { prefix: [checkpointName(generation, record)] as const, reverse: true, limit: 1 }
       const { rows } = await outside(() => this.#history().page({ ...query, states: true }))

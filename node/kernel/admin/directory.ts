@@ -121,7 +121,7 @@ export class Directory {
   async #listKnown({ prefix, after, limit }: NameRange): Promise<ActorListing> {
     const actors: FoundActor[] = []
     const unreadable = new Set<string>()
-    for (let from: string | undefined = after; from !== undefined && actors.length < limit; ) {
+    for (let from: string | undefined = after; from !== undefined && actors.length < limit;) {
       const range: NameRange = {
         prefix,
         after: prefix ? from : pastReserved(from),

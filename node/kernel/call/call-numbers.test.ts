@@ -1,12 +1,12 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type CallLowWaterMarks, CallTable } from '../../../checkpoint/records/call-table.ts'
 import { actorKey, type BootId } from '../../../mesh/ids.ts'
 import { CallNumbers } from './call-numbers.ts'
 
-test('the low-water marks of a call are the lowest unanswered numbers, in whatever order the answers come', () => {
+test('the low-water marks of a call are the lowest unanswered numbers, in whatever order the answers come', async () => {
   const step = fc.record({ takes: fc.boolean(), which: fc.nat() })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 100 }), (steps) => {
       const numbers = new CallNumbers({ boot: 'peer/1' as BootId })
       const calls: (ReturnType<CallNumbers['take']> & { readonly to: number; isOpen: boolean })[] = []
@@ -30,10 +30,10 @@ test('the low-water marks of a call are the lowest unanswered numbers, in whatev
   )
 })
 
-test('[keep-result-until-confirmed], [expired-never-runs]: with old calls open, a table forgets only ended calls, and runs none twice', () => {
+test('[keep-result-until-confirmed], [expired-never-runs]: with old calls open, a table forgets only ended calls, and runs none twice', async () => {
   const step = fc.record({ what: fc.constantFrom('take', 'take', 'end', 'wait', 'store'), which: fc.nat() })
   let ranges = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 100 }), (steps) => {
       const numbers = new CallNumbers({ boot: 'peer/1' as BootId })
       const calls: (ReturnType<CallNumbers['take']> & { isOpen: boolean })[] = []

@@ -1,7 +1,7 @@
 // `Trail` alone, under random methods with parallel branches, and random timings of their records and answers. Each method then runs
 // again from each number of records that a crash could have left.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
@@ -147,7 +147,7 @@ function expectSound({ faults, left }: Run): void {
 }
 
 test('[waits-only-for-earlier], [one-answer-at-a-time]: a random method ends, and each rerun hears what its first run has heard', async () => {
-  const property = fc.asyncProperty(method, timing, timing, async (branches, firstTiming, laterTiming) => {
+  const property = fc.property(method, timing, timing, async (branches, firstTiming, laterTiming) => {
     const first = new Run('the first run', [], firstTiming)
     await first.complete(branches)
     expectSound(first)

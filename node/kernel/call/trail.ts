@@ -146,9 +146,7 @@ interface Following {
 
 /** `error`: the run ends with this error, even if its code catches it. */
 type TrailState =
-  | Following
-  | { readonly stage: 'adding' }
-  | { readonly stage: 'failed'; readonly error: MeshError }
+  Following | { readonly stage: 'adding' } | { readonly stage: 'failed'; readonly error: MeshError }
 
 interface StageRules {
   readonly next: readonly TrailState['stage'][]

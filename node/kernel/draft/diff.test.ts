@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { KEYS, PIECES, patched, VALUE } from '../../../checkpoint/records/patches.ts'
 import { difference } from './diff.ts'
@@ -12,13 +12,13 @@ function check(before: unknown, after: unknown): void {
   )
 }
 
-test('its patch turns one value into the other, in every detail', () => {
-  fc.assert(fc.property(state, state, check), { numRuns: 1000 })
+test('its patch turns one value into the other, in every detail', async () => {
+  await fc.assert(fc.property(state, state, check), { numRuns: 1000 })
 })
 
-test('that holds for lists and texts that have much in common', () => {
+test('that holds for lists and texts that have much in common', async () => {
   const list = fc.array(fc.nat(2), { maxLength: 30, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(list, list, list, list, (a, b, c, d) => {
       const [before, after] = [
         [...a, ...b, ...c],

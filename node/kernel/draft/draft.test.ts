@@ -2,7 +2,7 @@
 
 import { inspect, isDeepStrictEqual, types } from 'node:util'
 import { Ajv } from 'ajv'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import _ from 'lodash'
 import { describe, expect, test } from 'vitest'
 import { z } from 'zod'
@@ -40,9 +40,9 @@ function isTree(value: unknown, seen = new Set<object>()): boolean {
   return members.every((member) => isTree(member, seen))
 }
 
-test('random programs give the results of plain JavaScript, and its state: in memory, for older readers, and after a replay', () => {
+test('random programs give the results of plain JavaScript, and its state: in memory, for older readers, and after a replay', async () => {
   const call = fc.record({ steps: program, throws: fc.nat(5), readFor: fc.nat(3) })
-  fc.assert(
+  await fc.assert(
     fc.property(state, fc.array(call, { maxLength: 6 }), (first, calls) => {
       const [live, replayed] = [new StateCopies(copy(first)), new StateCopies(copy(first))]
       const readers: { readonly draft: Draft; readonly saw: string; readonly until: number }[] = []
@@ -73,8 +73,8 @@ test('random programs give the results of plain JavaScript, and its state: in me
   )
 })
 
-test('[one-working-copy], [layer-acts-as-a-copy]: random calls see each other, and their composed patch makes their last state', () => {
-  fc.assert(
+test('[one-working-copy], [layer-acts-as-a-copy]: random calls see each other, and their composed patch makes their last state', async () => {
+  await fc.assert(
     fc.property(state, fc.array(program, { minLength: 2, maxLength: 5 }), (first, calls) => {
       const stored = copy(first) as object
       const working = StateCopies.borrowing(stored, new Layers(0))

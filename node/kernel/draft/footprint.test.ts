@@ -1,6 +1,6 @@
 // Read sets against the dumb way: running every method again after every change.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { decodePatch } from '../../../checkpoint/records/large-value.ts'
@@ -146,7 +146,7 @@ function crowded(places: number, by: string): Footprint {
   return footprint
 }
 
-test('[footprint-only-widens]: a result stays the same until a change overlaps what was read', () => {
+test('[footprint-only-widens]: a result stays the same until a change overlaps what was read', async () => {
   const methods = fc.array(few(step), { minLength: 30, maxLength: 30 })
   const places = fc.constantFrom(0, 0, 0, 398, 498)
   const seen = { skipped: 0, changed: 0 }
@@ -178,7 +178,7 @@ test('[footprint-only-widens]: a result stays the same until a change overlaps w
       return true
     },
   )
-  fc.assert(property, { numRuns: 500, seed: 1 })
+  await fc.assert(property, { numRuns: 500, seed: 1 })
   expect(Math.min(seen.skipped, seen.changed)).toBeGreaterThan(2000)
 })
 

@@ -1,6 +1,6 @@
 // What large typed arrays in a state cost: how much a record has of them, and when they are copied.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { TYPED_ARRAYS } from '../../../checkpoint/cbor.ts'
 import type { Binary } from '../../../checkpoint/records/patches.ts'
@@ -37,10 +37,10 @@ function read(copies: StateCopies): Float64Array {
 
 const KINDS = [...TYPED_ARRAYS.values()].map((Type) => () => new Type(new ArrayBuffer(BYTES)) as Binary)
 
-test('a record has only the surroundings of the numbers that have changed, in every kind of array', () => {
+test('a record has only the surroundings of the numbers that have changed, in every kind of array', async () => {
   const kind = fc.constantFrom(...KINDS, () => Buffer.alloc(BYTES))
   const places = fc.array(fc.nat(BYTES - 1), { minLength: 1, maxLength: 8 })
-  fc.assert(
+  await fc.assert(
     fc.property(kind, places, (make, places) => {
       const step = (array: Binary): Binary => {
         for (const at of places) bytesOf(array)[at] = 1

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { patched } from '../../../checkpoint/records/patches.ts'
 import { difference, encodePatch } from './diff.ts'
@@ -25,11 +25,11 @@ test('[keep-unknown-fields] keeping them does not write them again', () => {
     expect(encodePatch(newer, spare(next)!).length).toBeLessThan(100)
 })
 
-test('[keep-unknown-fields] any replacement gives its own fields, and the unknown ones that it lacks', () => {
+test('[keep-unknown-fields] any replacement gives its own fields, and the unknown ones that it lacks', async () => {
   const table = (keys: string[], value: fc.Arbitrary<unknown>) =>
     fc.dictionary(fc.constantFrom(...keys), value, { minKeys: 1, noNullPrototype: true })
   const tax = table(['rate', 'kind', 'sum', 'other', '1'], fc.nat(1))
-  fc.assert(
+  await fc.assert(
     fc.property(table(['email', 'tax', 'token', 'other'], tax), (next) => {
       const unknown = UnknownFields.among(rolledBack.fields)!
       const patch = unknown.spare(newer, difference(newer, next))!

@@ -124,7 +124,7 @@ export class Passivator implements ActivationUse {
     const since = clock.now()
     const forHeap = heapUsed() > FULL_HEAP ? lru.weight * KEPT_OF_FULL_HEAP : Number.POSITIVE_INFINITY
     this.#isMakingRoom = true
-    for (let left = STEP; !this.#stopped && this.#lookAtOldest(since, forHeap); ) {
+    for (let left = STEP; !this.#stopped && this.#lookAtOldest(since, forHeap);) {
       if (--left > 0) continue
       const { size } = lru
       await slicing.pause()

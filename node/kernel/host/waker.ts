@@ -151,7 +151,7 @@ export class Waker {
       const shard = residents.shardOf(entry[1])?.key
       return failed.has(shard) || this.#wakeOne(extent.journal, entry).catch(() => failed.add(shard))
     }
-    for (let { after } = cursor; this.#isCurrent(cursor); ) {
+    for (let { after } = cursor; this.#isCurrent(cursor);) {
       const entries = await this.#entriesAfter(cursor, after)
       const due = entries.filter(([at]) => wakesAll || at <= clock.wall())
       const last = due.at(-1)

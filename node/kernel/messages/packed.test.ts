@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { CallFrame, CallProtocolFrame } from './frames.ts'
@@ -38,31 +38,31 @@ const result: fc.Arbitrary<CallProtocolFrame> = fc.record({
 })
 
 describe('packed frames', () => {
-  test('the usual call and its result come back unchanged', () => {
-    fc.assert(
+  test('the usual call and its result come back unchanged', async () => {
+    await fc.assert(
       fc.property(fc.oneof(call, again, following, keyed, flagged, result), (frame) => {
         expect(readBody(pack(frame))).toEqual(frame)
       }),
     )
   })
 
-  test("a caller's versions come back, and a single one takes no more room", () => {
-    const { version: _, ...plain } = fc.sample(call, 1)[0] as CallFrame
+  test("a caller's versions come back, and a single one takes no more room", async () => {
+    const { version: _, ...plain } = (await fc.sample(call, { numRuns: 1 }))[0] as CallFrame
     const single = { ...plain, versions: [3, 3] }
     const range = { ...plain, versions: [0, 2] }
     expect([readBody(pack(single)), readBody(pack(range))]).toEqual([single, range])
     expect(pack(single)).toHaveLength(pack(plain)!.length)
   })
 
-  test('all other frames stay plain data', () => {
-    const [usual] = fc.sample(call, 1)
+  test('all other frames stay plain data', async () => {
+    const [usual] = await fc.sample(call, { numRuns: 1 })
     for (const more of [
       { system: true },
       { incarnation: 1 },
       { resumes: usual!.id },
       { init: new Uint8Array() },
       { lost: 1, after: 1 },
-      { lost: 1, key: fc.sample(key, 1)[0] },
+      { lost: 1, key: (await fc.sample(key, { numRuns: 1 }))[0] },
       { durability: 'synced' },
       { chain: ['A/a'] },
       { id: { ...usual!.id, path: 'a.0' } },
@@ -73,13 +73,13 @@ describe('packed frames', () => {
     expect(pack({ kind: 'answer', token: '', answer: { kind: 'retry', why: '' } })).toBeUndefined()
   })
 
-  test('a seed that no record could store is refused in both forms', () => {
-    const frame = { ...fc.sample(call, 1)[0]!, seed: { id: 'x'.repeat(65), at: 0 } }
+  test('a seed that no record could store is refused in both forms', async () => {
+    const frame = { ...(await fc.sample(call, { numRuns: 1 }))[0]!, seed: { id: 'x'.repeat(65), at: 0 } }
     expect([readBody(frame), readBody(pack(frame))]).toEqual([undefined, undefined])
   })
 
-  test('incomplete bytes are not a frame', () => {
-    fc.assert(
+  test('incomplete bytes are not a frame', async () => {
+    await fc.assert(
       fc.property(fc.oneof(call, again, following, keyed), fc.nat(), (frame, at) => {
         const whole = pack({ ...frame, args: new Uint8Array() })!
         expect(readBody(whole.subarray(0, at % whole.length))).toBeUndefined()

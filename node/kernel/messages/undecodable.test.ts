@@ -1,7 +1,7 @@
 // Bytes that this release cannot read, from a faulty or newer peer or from a disk. They affect only the actor to which
 // they belong.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { actorKey } from '../../../mesh/ids.ts'
@@ -101,7 +101,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
     fc.record({ kind: text, token: text }),
     fc.anything(),
   )
-  for (const body of fc.sample(frame, 1500))
+  for (const body of await fc.sample(frame, { numRuns: 1500 }))
     for (const { peer: to } of mesh.nodes.values())
       if (to !== peer) to.service(peer.self, peer.boot, { service: CALL_SERVICE, body })
   // A peer that sends such frames can end its own calls, because a frame may say that it wants no more answers.

@@ -22,7 +22,7 @@ export type InspectionParts = Pick<CompactionParts, 'boot' | 'mesh' | 'reader' |
 
 /** Rejects if some journal cannot be read at present. */
 export async function hasErasedData(parts: InspectionParts, extent: Extent): Promise<boolean> {
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const page = await parts.reader.names(extent, { prefix: '', after, limit: NAMES_AT_A_TIME })
     await parts.mesh.background.spend('compaction', page.length)
     const lengths = new Map<LogKey, Promise<number>>()

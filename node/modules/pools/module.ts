@@ -98,7 +98,7 @@ export class Pools implements Module {
   async list(): Promise<readonly PoolProgress[]> {
     const prefix = actorKey(POOL_JOBS_TYPE, '')
     const jobs: PoolProgress[] = []
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const { actors } = await this.#kernel.directory.listComplete({ prefix, after, limit: LIST_PAGE })
       const asked = actors.map(({ key }) =>
         this.#client(nameOfActor(key))

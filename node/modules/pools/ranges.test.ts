@@ -1,10 +1,10 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { extended, overlaps, type Ranges, without } from './ranges.ts'
 
-test('ranges behave like a set of indexes', () => {
+test('ranges behave like a set of indexes', async () => {
   const step = fc.tuple(fc.integer({ min: 1, max: 10 }), fc.array(fc.nat(60)))
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       const set = new Set<number>()
       let ranges: Ranges = []

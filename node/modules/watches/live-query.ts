@@ -228,7 +228,7 @@ export class LiveQuery {
     const feed = this.#feed
     const answered: (() => void)[] = []
     const isLast = (tries: number): boolean => tries >= MOST_TRIES[feed.hasFailed ? 'errors' : 'values']
-    for (let tries = 1; this.#phase === 'working'; ) {
+    for (let tries = 1; this.#phase === 'working';) {
       if (this.#isOutdated && !(await this.#runAgain())) continue
       const asks = this.#asks.length
       if (asks + answered.length === 0 && feed.newest === feed.shown) return answered

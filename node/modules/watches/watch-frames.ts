@@ -26,8 +26,7 @@ export interface WatchQuery {
 
 /** The outcome of a method for a live query, which may catch an error. `isAbsent`: it comes from a stand-in. */
 export type InputValue =
-  | { readonly value: unknown; readonly isAbsent?: boolean }
-  | { readonly error: ErrorFrame }
+  { readonly value: unknown; readonly isAbsent?: boolean } | { readonly error: ErrorFrame }
 
 /** The query of a stream that gets a new value whenever the actor may have changed. It runs no method, and starts no actor. */
 export const CHANGES: WatchQuery = { method: '#changes', args: new Uint8Array(), depth: 1 }

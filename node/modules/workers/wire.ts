@@ -85,7 +85,7 @@ export class FrameReader<Message> {
   /** The messages that end in `chunk`. They keep no view of it. */
   read(chunk: Uint8Array): Message[] {
     const messages: Message[] = []
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const taken = chunk.subarray(at, at + this.#wanted.length - this.#filled)
       this.#wanted.set(taken, this.#filled)
       this.#filled += taken.length
@@ -154,15 +154,15 @@ export function writeInBatch(pipe: Writable, message: unknown, written?: () => v
 /** Blocks until the whole message is in the pipe, so that the message arrives even if this process then computes for an hour. */
 export function writeNow(fd: number, message: unknown): void {
   for (const part of frameOf(message))
-    for (let at = 0; at < part.length; ) at += despiteSignals(() => writeSync(fd, part, at))
+    for (let at = 0; at < part.length;) at += despiteSignals(() => writeSync(fd, part, at))
 }
 
 /** Blocks until a message has come. Undefined at the end of the pipe. */
 export function readNow(fd: number): unknown {
-  for (const parser = parsing(); ; ) {
+  for (const parser = parsing(); ;) {
     const { done, value } = parser.next()
     if (done) return value
-    for (let at = 0; at < value.length; ) {
+    for (let at = 0; at < value.length;) {
       const count = despiteSignals(() => readSync(fd, value, at, value.length - at, null))
       if (count === 0) return undefined
       at += count

@@ -33,8 +33,7 @@ const OVERTIME_MS = 60_000
 
 /** How code of a workflow has ended. The result is encoded. */
 export type CodeOutcome =
-  | { readonly result: Uint8Array }
-  | { readonly error: ErrorFrame; readonly isMistake?: boolean }
+  { readonly result: Uint8Array } | { readonly error: ErrorFrame; readonly isMistake?: boolean }
 
 /** Codes of errors that show a bug in the workflow's code [bug-is-no-outcome]. A called actor's errors have another name. */
 const MISTAKES: ReadonlySet<string | undefined> = new Set([

@@ -108,7 +108,7 @@ export class WorkflowCensus {
         doubt ||= `${key} cannot be read: ${reasonOf(error)}`
       }
     }
-    for (const left = names.values(); ; ) {
+    for (const left = names.values(); ;) {
       const some = Array.from({ length: READS_AT_A_TIME }).flatMap(() => left.next().value ?? [])
       if (this.#counted !== counted) return 'its count was interrupted'
       if (some.length === 0) return doubt

@@ -1,7 +1,7 @@
 // FrameQueue and ChunkReader together: frames arrive unchanged and in order in each lane, however the bytes are split.
 
 import { randomBytes } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { free } from '../../../checkpoint/owned-bytes.ts'
 import { InvariantError } from '../../../mesh/invariant.ts'
@@ -19,9 +19,9 @@ const drain = (queue: FrameQueue, maxBytes = BATCH_BYTES): Uint8Array[] => {
 }
 
 describe('chunks', () => {
-  it('carry frames of all lanes, however the bytes are split', () => {
+  it('carry frames of all lanes, however the bytes are split', async () => {
     const frame = fc.record({ lane: fc.constantFrom(...LANES), payload: fc.uint8Array({ maxLength: 600 }) })
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(frame, { maxLength: 30 }),
         fc.integer({ min: 1, max: 97 }),
@@ -45,7 +45,7 @@ describe('chunks', () => {
     )
   })
 
-  it('carry frames of any length, also if others come between two writes', () => {
+  it('carry frames of any length, also if others come between two writes', async () => {
     const lengths = [0, 1, COPIED_BYTES, COPIED_BYTES + 1, CHUNK_BYTES, CHUNK_BYTES + 1, 2 * CHUNK_BYTES]
     const noise = randomBytes(3 * CHUNK_BYTES)
     const bytes = fc
@@ -55,7 +55,7 @@ describe('chunks', () => {
       lane: fc.constantFrom(Lane.membership, Lane.service),
       bytes,
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 5 }), (frames) => {
         const queue = new FrameQueue()
         const left = [...frames]

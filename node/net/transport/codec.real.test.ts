@@ -1,7 +1,7 @@
 // Decoding is total, and accepts exactly what the protocol's types allow.
 
 import { Encoder } from 'cbor-x'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { LogKey, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
@@ -72,8 +72,8 @@ describe('decodeMeshMessage', () => {
     expect(decodeFacts([{ ...fact, boot: `other/${'0'.repeat(32)}` }])).toBeUndefined()
   })
 
-  it('is total: no value and no bytes make it throw', () => {
-    fc.assert(
+  it('is total: no value and no bytes make it throw', async () => {
+    await fc.assert(
       fc.property(
         fc.anything({
           withBigInt: true,
@@ -91,7 +91,7 @@ describe('decodeMeshMessage', () => {
       ),
       { numRuns: 2_000 },
     )
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (garbage) => {
         const decoded = decodePlain(garbage)
         if (decoded.ok) decodeMeshMessage(decoded.value)
@@ -100,10 +100,10 @@ describe('decodeMeshMessage', () => {
     )
   })
 
-  it('is total for messages with a few bytes changed', () => {
+  it('is total for messages with a few bytes changed', async () => {
     const encoded = samples.map((sample) => encodeMessage(sample as unknown as MeshMessage) as Uint8Array)
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...encoded), changes, (original, changed) => {
         const copy = Uint8Array.from(original)
         for (const [at, value] of changed) copy[at % copy.length] = value

@@ -3,7 +3,7 @@
 import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { anything } from '../../../checkpoint/shapes.ts'
 import { peerId } from '../../../mesh/ids.ts'
@@ -123,8 +123,8 @@ describe('invite', () => {
     }
   })
 
-  it('answers garbage with BAD_INVITE and nothing else', () => {
-    fc.assert(
+  it('answers garbage with BAD_INVITE and nothing else', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string(),

@@ -102,7 +102,7 @@ export function runsIn(container: Buffer, runBytes: number): readonly JsonRun[] 
     start = end + 1
     items = 0
   }
-  for (let from = 0; inner.length > 0 && from <= inner.length; ) {
+  for (let from = 0; inner.length > 0 && from <= inner.length;) {
     const end = endOfItem(inner, from)
     if (end - from > runBytes && items > 0) endRun(from - 1)
     items++

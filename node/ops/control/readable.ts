@@ -11,12 +11,7 @@ const MAX_DEPTH = 64
 const MOST_ITEMS = { bytes: 16 * 1024 * 1024, numbers: 16 * 1024 }
 
 type JsonValue =
-  | string
-  | number
-  | boolean
-  | null
-  | readonly JsonValue[]
-  | { readonly [key: string]: JsonValue }
+  string | number | boolean | null | readonly JsonValue[] | { readonly [key: string]: JsonValue }
 
 /**
  * Conversions: bigint → its digits and `n`; Map → object if all keys are strings, else a list of pairs; Set → list;

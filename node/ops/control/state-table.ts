@@ -55,7 +55,7 @@ export async function stateTable(
     return Array.from(columns, (field) => (Object.hasOwn(fields, field) ? cellOf(fields[field]) : null))
   }
   const deadline = performance.now() + TIMEOUT_MS
-  for (let most = LARGEST_PORTION; rows.length < names.length && costMs < COST_MS.most; ) {
+  for (let most = LARGEST_PORTION; rows.length < names.length && costMs < COST_MS.most;) {
     const some = names.slice(rows.length, rows.length + Math.min(most, rows.length + 1))
     const timeoutMs = Math.max(1, Math.round(deadline - performance.now()))
     const options: InternalOptions = { timeoutMs, [ON_COST]: onCost, [NO_HUGE_STATES]: true }

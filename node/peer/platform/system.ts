@@ -23,7 +23,7 @@ export function thisSystem(): System {
 export function glibcProblem({ platform, glibc }: System): string | undefined {
   if (!platform.startsWith('linux-')) return undefined
   if (glibc === undefined)
-    return 'actor-mesh needs glibc, which this system lacks (Alpine?). Use an image such as node:24-slim'
+    return 'actor-mesh needs glibc, which this system lacks (Alpine?). Use an image such as node:26-slim'
   const [major = 0, minor = 0] = glibc.split('.').map(Number)
   if (major > 2 || (major === 2 && minor >= MIN_GLIBC)) return undefined
   return `actor-mesh needs glibc 2.${MIN_GLIBC} or newer, and this is ${glibc}. Use Debian 12, Ubuntu 22.04, RHEL 9 or newer`

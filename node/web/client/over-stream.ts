@@ -110,7 +110,7 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
 
   async function deliver(batch: string): Promise<void> {
     const n = ++batches
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       const headers = { [STREAM_HEADER]: `${address},${n},${mark}` }
       isPongDue = false
       const late = AbortSignal.timeout(Math.ceil(POST_MS + CHARACTER_MS * batch.length))

@@ -78,7 +78,7 @@ export function attach(current: () => GatewayGuard, server: Server): void {
 const appListens = (server: Server, event: string): boolean =>
   server.listeners(event).some((listener) => listener !== wantUpgrades)
 
-/** Java's client offers an upgrade to HTTP/2 with each request. Since Node.js 22.21, that can stay an ordinary request. */
+/** Java's client offers an upgrade to HTTP/2 with each request. That can stay an ordinary request. */
 function listenForSockets(
   server: Server & { shouldUpgradeCallback?: (incoming: IncomingMessage) => boolean },
 ): void {

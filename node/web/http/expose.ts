@@ -45,8 +45,7 @@ export type MethodSchemas<A extends AnyActor, User> = {
 }
 
 type MessageSchema<Message = unknown> =
-  | StandardSchemaV1<unknown, Message>
-  | { readonly raw: StandardSchemaV1<unknown, Message> }
+  StandardSchemaV1<unknown, Message> | { readonly raw: StandardSchemaV1<unknown, Message> }
 
 /** The gateway's user becomes `connection.user`. */
 type ConnectOption<Types extends ConnectionTypes, User> = [User] extends [Types['user']]

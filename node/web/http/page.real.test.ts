@@ -153,7 +153,7 @@ test.each(['/app.js', '/gone.js', '/rooms/plan', '/.env'])(
     const answers = Array.from({ length: 50 }, () => get(path))
     await expect.poll(() => held.length).toBe(answers.length)
     for (const args of held) page(...args)
-    for (let before = 0; before < held.length; ) {
+    for (let before = 0; before < held.length;) {
       await setImmediate()
       const answered = held.filter(([, response]) => response.headersSent).length
       expect(answered - before).toBeLessThanOrEqual(2)

@@ -1,7 +1,7 @@
 // The real 0.4 and the present code apply the same random commands. They are made for the rules that only 0.4 had, which a
 // recording hardly meets, because a head plans by the same rules.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { oldRulesOf } from '../../../checkpoint/old-formats/0.4-registry.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
@@ -68,9 +68,9 @@ test('the present code computes the tables of 0.4, and its next snapshot has non
   const code = await registryCodeOf('0.4')
   const founding = snapshotBlocks(emptyRegistry(logKey('mesh'), 2), CODEC)
   const seen = new Set<string>()
-  const choices = fc.infiniteStream(fc.noBias(fc.nat()), { noHistory: true })
+  const choices = fc.iterator(fc.noBias(fc.nat()), { minLength: Number.POSITIVE_INFINITY, noHistory: true })
   const property = fc.property(choices, (numbers) => {
-    const pick: Pick = (items) => items[numbers.next().value % items.length]!
+    const pick: Pick = (items) => items[numbers.next().value! % items.length]!
     let twin = new RegistryTwin(code)
     for (const block of founding) twin.add(block)
     for (let n = 1; n <= 60; n++) {
@@ -92,6 +92,6 @@ test('the present code computes the tables of 0.4, and its next snapshot has non
     expect(JSON.stringify(encodeRegistry(table))).not.toMatch(/"(daemon|apartFrom|keyId|previousKeyIds)"/)
     expect(table.oldKeys?.ids ?? []).toEqual(twin.presentTable.oldRules?.keyIds)
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
   expect(seen).toContain('a change of the key')
 })

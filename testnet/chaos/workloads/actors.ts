@@ -204,7 +204,7 @@ export class ChaosMistake extends Actor<{ count: number }> {
     return new Promise(() => {})
   }
   block(): void {
-    for (const began = performance.now(); performance.now() - began < BLOCK_MS; );
+    for (const began = performance.now(); performance.now() - began < BLOCK_MS;);
   }
   async crash(): Promise<void> {
     process.kill(process.pid, 'SIGKILL')

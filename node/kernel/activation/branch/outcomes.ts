@@ -209,7 +209,7 @@ export class Outcomes {
     const { clock, coordinator } = this.#services
     const tell = async (actor: ActorKey): Promise<void> => {
       const asked = () => coordinator.steps.ask(actor, { kind: 'commit', attempt, stamp }, OUTCOME_MS)
-      for (const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS); !(await asked().catch(() => false)); ) {
+      for (const pause = new Backoff(ASK_FIRST_MS, ASK_MOST_MS); !(await asked().catch(() => false));) {
         await sleep(clock, pause.next())
         await log.whenDurable(sequence) // Rejects once the shard is gone, which ends the loop.
       }

@@ -10,8 +10,8 @@ import { Mailbox } from './mailbox.ts'
 const caller = (index: number): BootId => bootId(peerId(`p${index}`), '0'.repeat(32))
 
 describe('mailbox', () => {
-  test('[callers-take-turns], [fifo-per-caller]: random callers take turns, and each one’s calls keep their order', () => {
-    fc.assert(
+  test('[callers-take-turns], [fifo-per-caller]: random callers take turns, and each one’s calls keep their order', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.oneof(fc.integer({ min: 0, max: 4 }), fc.constant('take' as const))),
         (steps) => {

@@ -330,7 +330,7 @@ export class ActivationLog {
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
     const since = services.clock.now()
     services.journals.prepare(this.entry.options.class)
-    for (let last = ''; !this.isLoaded; )
+    for (let last = ''; !this.isLoaded;)
       try {
         await this.#read()
         pending.report('')

@@ -1,7 +1,7 @@
 // Random programs that read and change a state in all possible ways. Each runs on a draft and on plain JavaScript.
 
 import { inspect, types } from 'node:util'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { typeOf } from '../../../../checkpoint/realms.ts'
 import { decodeUser, encodeUser } from '../../../../checkpoint/records/codec.ts'
 import { StateCopies } from '../../../../checkpoint/records/state-copies.ts'

@@ -461,7 +461,7 @@ export async function* pagesOfNames(
   reader: JournalReader,
   extent: Extent,
 ): AsyncGenerator<readonly ActorKey[]> {
-  for (let after = ''; ; ) {
+  for (let after = ''; ;) {
     const page = await reader.names(extent, { prefix: '', after, limit: NAMES_AT_A_TIME })
     const names = page.map(([name]) => name)
     yield names

@@ -147,7 +147,7 @@ export class ColdSegmentInventory {
   async remove(extent: Extent): Promise<void> {
     const { ordinal } = extent
     await this.#table.write([extentRow(extent, false)]) // [only-complete-inventory]
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const page = await this.namesIn(ordinal, { prefix: '', after, limit: NAMES_PER_WRITE })
       const names = page.map(([name]) => name)
       const last = names.at(-1)

@@ -1,9 +1,9 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Lru } from './lru.ts'
 
-test('agrees with a list on the oldest item and the weight', () => {
-  fc.assert(
+test('agrees with a list on the oldest item and the weight', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(4), fc.nat(3)), { size: 'medium' }), (steps) => {
       const lru = new Lru<number>()
       let list: typeof steps = []

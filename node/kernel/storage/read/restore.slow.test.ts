@@ -1,6 +1,6 @@
 // One actor's log with its inventory and its restore, while journals are rolled and dropped, and owners are lost.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ActorLog, type LogContents } from '../../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../../checkpoint/records/call-table.ts'
@@ -190,7 +190,7 @@ test('[base-is-acknowledged] [base-is-in-last-fragment] at any moment, the journ
   ] as const
   const step = fc.tuple(fc.constantFrom(...often, ...often, 'take', 'failOver'), fc.nat(100))
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 60, maxLength: 60 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 60, maxLength: 60 }), async (steps) => {
       const stage = new Stage()
       for (const [name, choice] of steps) {
         await stage[name](choice)

@@ -400,7 +400,7 @@ export class Archiver {
     const { clock } = this.#parts
     this.#isRunning = true
     let waiting: (() => void)[] = []
-    for (let attempt = 1; this.#isArchiver; ) {
+    for (let attempt = 1; this.#isArchiver;) {
       const since = clock.now()
       waiting = [...waiting, ...this.#waiting.splice(0)]
       const outcome = await this.#round(attempt)

@@ -79,7 +79,7 @@ export const endedWithLoss = ({ status }: JournalEntry): boolean =>
 
 /** The moment at the stamp `wanted`, or shortly before it. `wanted` must not be beyond a watermark. Rejects with MomentGone. */
 export async function momentAt(past: PastLogSource, wanted: number): Promise<Moment> {
-  for (let stamp = wanted; ; ) {
+  for (let stamp = wanted; ;) {
     const registry = await registryAt(past, stamp)
     const lengths = new Map<LogKey, number>()
     const short = new Map<LogKey, Short>()

@@ -41,7 +41,7 @@ export async function* blocksOf(
   to: number,
 ): BlockStream {
   const isLive = (): boolean => mesh.registry?.journals.has(log) === true
-  for (let next = from; next < to; ) {
+  for (let next = from; next < to;) {
     const live =
       isLive() &&
       (await reader.scan(log, next, to).catch((error) => (isLive() ? Promise.reject(error) : false)))

@@ -107,6 +107,7 @@ export async function* namesIn(
     cursors = cursors.filter(({ rows }) => rows.length > 0)
     if (cursors.length === 0) return
     // Up to the name `known`, the pages of all journals are complete, so those names can be merged.
+    // biome-ignore lint/complexity/useMathMinMax: names are strings
     const known = cursors.map(({ rows }) => rows.at(-1)![0]).reduce((a, b) => (a < b ? a : b))
     const found = new Map<ActorKey, Map<PastJournal, readonly number[]>>()
     for (const { journal, rows } of cursors)

@@ -408,7 +408,7 @@ class Restore {
       for await (const { steps } of this.#batches())
         await this.#writeAll(steps.filter((step) => this.#isWrite(step)))
     // Repeat the refused writes while that helps: restoring the holder of a unique value may have freed the value.
-    for (let before = Infinity; this.#conflicts.size > 0 && this.#conflicts.size < before; ) {
+    for (let before = Infinity; this.#conflicts.size > 0 && this.#conflicts.size < before;) {
       const again = [...this.#conflicts.keys()]
       before = again.length
       this.#conflicts = new Map()
@@ -459,7 +459,7 @@ class Restore {
    * block others. So the trial is repeated without that actor.
    */
   async #swap(): Promise<void> {
-    for (let group = [...this.#conflicts.keys()]; group.length > 1 && group.length <= MOST_PARTNERS; ) {
+    for (let group = [...this.#conflicts.keys()]; group.length > 1 && group.length <= MOST_PARTNERS;) {
       const partners = group.map(({ name }) => name)
       const errors = await inParallel(group, AT_ONCE, (write) =>
         this.#adminCall(write, { partners, isTrial: true }),

@@ -238,7 +238,7 @@ export class HistoryReader {
     search: HistorySearch,
   ): Promise<readonly Uint8Array[] | undefined> {
     const fragments: RecordFragment[] = []
-    for (let next: Base | undefined = [line.copy.ordinal, line.epoch, line.sequence]; next !== undefined; ) {
+    for (let next: Base | undefined = [line.copy.ordinal, line.epoch, line.sequence]; next !== undefined;) {
       const [ordinal, epoch, sequence]: Base = next
       const record = { actor, incarnation, epoch, sequence }
       const fragment: RecordFragment | undefined = await this.#fragmentIn(

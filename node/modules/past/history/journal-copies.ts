@@ -59,7 +59,7 @@ export class JournalCopies {
       length,
       source: 'replicas',
       async *names({ from, to }) {
-        for (let next: string | undefined = from; next !== undefined && length > 0; ) {
+        for (let next: string | undefined = from; next !== undefined && length > 0;) {
           const page: readonly NameBlocks[] = await reader.places(extent, {
             from: next,
             to,

@@ -178,7 +178,7 @@ export class ChangeFeed {
     const early = this.#statesIn(goal.tails)
     for (const [journal, ordinal, to] of goal.journals) {
       let next: Promise<Scanned> | undefined
-      for (let from = blockAt(reachOf(this.cursor!.read, ordinal)); from < to; ) {
+      for (let from = blockAt(reachOf(this.cursor!.read, ordinal)); from < to;) {
         const recent = goal.tails.get(journal)?.mentions
         const scanned = recent
           ? { to, mentions: recent }
@@ -260,7 +260,7 @@ export class ChangeFeed {
       if (shard === undefined) found.set(actor, [0, 0])
       return shard === undefined ? [] : { actor, owner: shard.owner ?? mesh.boot, epoch: shard.epoch }
     })
-    for (const left = new Set(actors); left.size > 0; ) {
+    for (const left = new Set(actors); left.size > 0;) {
       const byOwner = Map.groupBy(
         placed.filter(({ actor }) => left.has(actor)),
         ({ owner }) => owner,
@@ -411,7 +411,7 @@ export class ChangeFeed {
     const read = (): number => blockAt(reachOf(this.cursor!.read, ordinal))
     polled.add(journal)
     try {
-      for (let ofType = 0; ofType <= read(); ) {
+      for (let ofType = 0; ofType <= read();) {
         if (clock.now() >= until) return // The next round polls this journal.
         const asked = { journal, type: this.#type, after: read() }
         ofType = (await requests.ask(boot, TAIL, asked, TAIL_WAIT_MS + ANSWER_MS)).ofType

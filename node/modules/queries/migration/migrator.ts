@@ -247,7 +247,7 @@ export class Migrator {
       warnAt = clock.now() + PATIENCE_MS
       this.#running.set(type, true)
     }
-    for (progressed(); this.#leads(type); )
+    for (progressed(); this.#leads(type);)
       try {
         const seen = mesh.registry
         const goal = await this.#goalOf(type)

@@ -1,6 +1,6 @@
 // Pages and counts of the table, against a model that filters and sorts a list of all rows.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { describe, expect, test, vi } from 'vitest'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { MemoryTable, type SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
@@ -120,7 +120,7 @@ describe('against the model', () => {
       .constantFrom(0, 1, 1, 2)
       .chain((length) => fc.array(partsOf(length), { maxLength: 40, size: 'max' }))
     await fc.assert(
-      fc.asyncProperty(actors, prefixes, bounds(2), paging, async (actors, prefixes, bounds, paging) => {
+      fc.property(actors, prefixes, bounds(2), paging, async (actors, prefixes, bounds, paging) => {
         const { index, write, selections } = await open()
         await write(actors)
         const range = { prefixes, ...bounds }
@@ -145,7 +145,7 @@ describe('against the model', () => {
 
   test('the values of the next part are counted, also after changes', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         actors,
         actors,
         partsOf(0, 1),
@@ -256,7 +256,7 @@ describe('the count of a large prefix', () => {
       minLength: 4,
     })
     await fc.assert(
-      fc.asyncProperty(changes, async (batches) => {
+      fc.property(changes, async (batches) => {
         const { sorted, index, write } = await open()
         await write(team('ada', size))
         const counting = Promise.all([index.count(ADA), index.count(ADA)])

@@ -185,7 +185,7 @@ export class IndexTable {
   async drop(index: StoredIndex, rest: (rows: number) => unknown): Promise<void> {
     index.title = ''
     await this.#opened(index).lock.write(async () => {}) // Wait for a count that is being stored [count-keeps-no-key].
-    for (let from = `${index.n} `; ; ) {
+    for (let from = `${index.n} `; ;) {
       const rows = await this.#use((table) => table.range(from, `${index.n} ${BEYOND}`, SWEEP_ROWS))
       const own: TableChange = rows.length === 0 ? [`!${index.n}`] : [`!${index.n}`, encode(index)]
       await this.#use((table) => table.write([own, ...rows.map(([key]): TableChange => [key])]))
@@ -246,7 +246,7 @@ export class IndexTable {
 
   /** Whether {@link apply} would change anything. */
   async differs(indexes: readonly StoredIndex[], updates: readonly ActorUpdate[]): Promise<boolean> {
-    for (let at = 0; at < updates.length; )
+    for (let at = 0; at < updates.length;)
       for (const before of await this.#firstEntries(indexes, updates.slice(at))) {
         const [, made] = updates[at++]!
         if (before.some((old, i) => !isAlike(old, made && keeping(old, made[i]!)))) return true
@@ -373,7 +373,7 @@ export class IndexTable {
 
   async #overlayOf(index: StoredIndex, updates: readonly ActorUpdate[]): Promise<readonly OverlaidRow[]> {
     const [scratch, changes, applied] = [{ ...index }, [] as TableChange[], [] as ChangedRow[]]
-    for (let at = 0; at < updates.length; )
+    for (let at = 0; at < updates.length;)
       for (const [old] of await this.#firstEntries([index], updates.slice(at))) {
         const [name, made] = updates[at++]!
         this.#replace(scratch, name, old, made && keeping(old, made[0]!), changes, applied)

@@ -204,7 +204,7 @@ export class Indexer {
     if (actors === undefined) return undefined
     const how = { want: { ...this.#wanted, cut }, isBackground: false }
     const updates: ActorUpdate[] = []
-    for (let bytes = 0; updates.length < actors.length; ) {
+    for (let bytes = 0; updates.length < actors.length;) {
       const some = actors.slice(updates.length, updates.length + NAMES_PER_BATCH)
       for await (const found of this.#feed.latest([...some], how)) {
         const items = found.map((latest) => ({ actor: some.shift()!, latest: latest! }))
@@ -393,7 +393,7 @@ export class Indexer {
     areChanges: boolean,
   ): Promise<readonly ActorUpdate[]> {
     const updates: (readonly [string, Made[] | undefined, ActorUpdate[2]])[] = []
-    for (let bytes = 0; updates.length < items.length && bytes < WRITE_BYTES; ) {
+    for (let bytes = 0; updates.length < items.length && bytes < WRITE_BYTES;) {
       const { actor, latest } = items[updates.length]!
       const [, , content, , held] = latest
       updates.push([

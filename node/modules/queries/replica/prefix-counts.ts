@@ -110,7 +110,7 @@ export class PrefixCounts {
     // A key that ends with the prefix has no next part.
     let span = { ...selected, from: later(selected.from, spanOf('null').from) }
     const groups: CountedPrefix[] = []
-    for (let size = MANY_ROWS; groups.length < limit; ) {
+    for (let size = MANY_ROWS; groups.length < limit;) {
       const found = await rows.read(prefix, span, size, reverse)
       const parts = [...Map.groupBy(found, ([rest]: TableRow) => firstPartOf(rest))]
       const [open] = found.length < size ? [] : parts.pop()!

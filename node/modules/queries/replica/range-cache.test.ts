@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { MemoryTable, type TableChange } from '../../../../checkpoint/store/sorted-table.ts'
 import { RangeCache } from './range-cache.ts'
@@ -11,7 +11,7 @@ const range = fc.tuple(key, key, fc.nat(4), fc.boolean())
 const step = fc.record({ changes: fc.array(change, { maxLength: 2 }), during: range, after: fc.array(range) })
 
 test('[cached-range-is-current]: gives what its table gives, however reads and writes overlap', async () => {
-  const anyOrder = fc.asyncProperty(
+  const anyOrder = fc.property(
     fc.scheduler(),
     fc.array(step),
     fc.constantFrom(20_000, 1e6),

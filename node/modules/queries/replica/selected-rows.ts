@@ -86,7 +86,7 @@ export async function countSelected(rows: IndexRows, selection: Selection, prefi
   let span = spanUnder(selection, prefix)
   if (selection.types === undefined) return rows.count(prefix, span)
   const pattern = patternOf(selection.types)
-  for (let count = 0; ; ) {
+  for (let count = 0; ;) {
     const found = await rows.read(prefix, span, BATCH_ROWS)
     count += found.filter(([rest]) => pattern.test(rest)).length
     if (found.length < BATCH_ROWS) return count

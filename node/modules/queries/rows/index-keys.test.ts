@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { KeyPart } from '../../../api/indexes.ts'
 import { sortable } from './index-keys.ts'
@@ -25,13 +25,13 @@ function compare(a: readonly KeyPart[], b: readonly KeyPart[]): number {
   return order(rankOf(a[0]!), rankOf(b[0]!)) || order(a[0], b[0]) || compare(a.slice(1), b.slice(1))
 }
 
-test('texts sort like their keys, and begin alike only if those do', () => {
+test('texts sort like their keys, and begin alike only if those do', async () => {
   const holds = (a: KeyPart[], b: KeyPart[]): void => {
     const [first, second] = [sortable(a, 'a'), sortable(b, 'b')]
     expect(order(first, second)).toBe(compare(a, b))
     expect(second.startsWith(first)).toBe(compare(a, b.slice(0, a.length)) === 0)
   }
-  fc.assert(fc.property(key, key, holds), {
+  await fc.assert(fc.property(key, key, holds), {
     numRuns: 3000,
     examples: [
       [[0], [-0]],

@@ -18,7 +18,7 @@ export class Risky extends Actor {
     return [process.pid, program.pid!]
   }
   fillHeap(): void {
-    for (const seen = new Map<number, boolean>(); ; ) seen.set(seen.size, true)
+    for (const seen = new Map<number, boolean>(); ;) seen.set(seen.size, true)
   }
   crash(signal: NodeJS.Signals): void {
     process.kill(process.pid, signal)

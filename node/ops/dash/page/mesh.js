@@ -84,7 +84,7 @@ export function useAnswer(read) {
     return async () => {
       isWanted = true
       if (isReading) return
-      for (isReading = true; isWanted; ) {
+      for (isReading = true; isWanted;) {
         isWanted = false
         const began = performance.now()
         setAnswer(
