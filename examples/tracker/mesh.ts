@@ -1,11 +1,11 @@
 // The app: its actors, what browsers may do with them, its services, and its work in the background.
 
-import { defineMesh } from 'actor-mesh'
+import { defineMesh, type MeshNode } from 'actor-mesh'
 import { authActors } from 'actor-mesh/better-auth'
 import { defineGateway, USER } from 'actor-mesh/http'
 import { startMesh } from 'actor-mesh/server'
 import { z } from 'zod'
-import { createAuth, type Peer, signedIn } from '@/server/auth'
+import { createAuth, signedIn } from '@/server/auth'
 import { Member } from '@/server/members'
 import { Nightly } from '@/server/nightly'
 import { DeletedUsers, Person } from '@/server/people'
@@ -54,7 +54,7 @@ export const app = defineMesh({
   }),
 
   services: () => ({
-    auth: createAuth((): Promise<Peer> => startMesh(app)),
+    auth: createAuth(async (): Promise<MeshNode> => (await startMesh(app)).node),
     webhooks: createWebhooks({ allowPrivate: process.env.WEBHOOKS_ALLOW_PRIVATE === '1' }),
   }),
 

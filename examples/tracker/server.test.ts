@@ -9,7 +9,7 @@ import { test } from 'node:test'
 import { createGateway } from 'actor-mesh/http'
 import { createTestMesh, everyCrash, type TestMesh } from 'actor-mesh/test'
 import { app } from './mesh'
-import { createAuth, type Peer } from './server/auth'
+import { createAuth } from './server/auth'
 import { exportOf } from './server/export'
 import { pair, type User } from './server/members'
 import { DeletedUsers, Person } from './server/people'
@@ -30,15 +30,15 @@ const webhooks = {
     if (failures-- > 0) throw new Error('The receiver is down.')
   },
 }
-let peer: Peer
-const auth = createAuth(async () => peer)
+let node: TestMesh['node']
+const auth = createAuth(async () => node)
 const { internalAdapter: accounts, password: hasher } = await auth.$context
 const options = { ...app, peers: 3, services: { auth, webhooks } }
 
 /** Points the services at this mesh, and gives the requests of a browser. */
 function serve(mesh: TestMesh) {
   const gateway = createGateway(mesh.node, app.gateway)
-  peer = { node: mesh.node, gateway }
+  node = mesh.node
   posts = []
   failures = 0
   type Browser = { cookie: string }

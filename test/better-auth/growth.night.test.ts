@@ -114,7 +114,9 @@ test.each(['index', 'transaction'])(
       ...optionsOn(altered(mesh.node, { [method]: fail })),
       plugins: [tokens],
     })
-    expect((await withoutPlugin.api.signOut({ headers: ada.headers, asResponse: true })).status).toBe(503)
+    await expect(withoutPlugin.api.signOut({ headers: ada.headers })).rejects.toMatchObject({
+      statusCode: 503,
+    })
     expect((await auth.api.signOut({ headers: ada.headers, asResponse: true })).status).toBe(200)
   },
 )

@@ -14,7 +14,6 @@ export const useUserId = () => use(UserId)
 export function Session({ user, children }: { user: string; children: ReactNode }) {
   const router = useRouter()
   useEffect(() => {
-    client.loginChanged()
     auth.getSession().catch(() => {}) // Each visit prolongs the session, which only Better Auth's own routes can do.
   }, [])
   const { value, live, error } = useWatch(client.actor('Person', user).watch.view())

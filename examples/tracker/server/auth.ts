@@ -2,7 +2,6 @@
 
 import type { MeshNode } from 'actor-mesh'
 import { meshAdapter } from 'actor-mesh/better-auth'
-import type { Gateway } from 'actor-mesh/http'
 import { APIError, betterAuth } from 'better-auth'
 import { hashPassword, verifyPassword } from 'better-auth/crypto'
 import { z } from 'zod'
@@ -13,14 +12,10 @@ declare module 'actor-mesh' {
   }
 }
 
-export type Peer = { node: MeshNode; gateway: Pick<Gateway<never, never>, 'recheck'> }
-
-/** Services are made before their peer runs, so this takes a function that gives the peer later. */
-export function createAuth(peer: () => Promise<Peer>) {
-  const endOpenPages = async ({ userId }: { userId: string }) =>
-    (await peer()).gateway.recheck({ user: userId })
+/** Services are made before their node runs, so this takes a function that gives the node later. */
+export function createAuth(node: () => Promise<MeshNode>) {
   return betterAuth({
-    database: meshAdapter(async () => (await peer()).node),
+    database: meshAdapter(node),
     emailAndPassword: {
       enabled: true,
       minPasswordLength: 10,
@@ -31,7 +26,6 @@ export function createAuth(peer: () => Promise<Peer>) {
     rateLimit: { enabled: true, storage: 'database' },
     databaseHooks: {
       user: { create: { before: checkProfile }, update: { before: checkProfile } },
-      session: { delete: { after: endOpenPages } },
     },
   })
 }

@@ -6,9 +6,20 @@
 //
 // The classes know no schema. One index has a row for every field, and each state lists its own unique fields and
 // references. So a release with another plugin changes no class, and has no index to build.
+//
+// - [auth-logout-is-announced] The change that deletes a session or a user, or bans a user, also has all gateways check that user again.
 
 import { hash } from 'node:crypto'
-import { Actor, type ActorOptions, index, type KeyPart, PublicError, snapshot, unique } from '../../index.ts'
+import {
+  Actor,
+  type ActorOptions,
+  index,
+  type KeyPart,
+  LoginCheck,
+  PublicError,
+  snapshot,
+  unique,
+} from '../../index.ts'
 import { type Fields, isSame, matches, patched, type RecordPatch, type Where } from './conditions.ts'
 
 /** An expired record stays for this long, so that Better Auth can still tell an expired code from a wrong one. */
@@ -143,7 +154,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   replace(expected: WritePrecondition, next: Stored | undefined): void {
     this.#refuseIfReserved()
     this.check(expected) // [auth-commit-checks]
-    if (next === undefined) this.context.deleteSelf()
+    if (next === undefined) this.#delete()
     else this.#store(next)
   }
 
@@ -171,7 +182,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   settle(isCommitted: boolean): void {
     const { reservation, ...present } = snapshot(this.state) as Stored<Own>
     if (isCommitted && reservation!.next) this.#store(reservation!.next)
-    else if (isCommitted || present.incarnation === '') this.context.deleteSelf()
+    else if (isCommitted || present.incarnation === '') this.#delete()
     else this.state = present
   }
 
@@ -194,7 +205,7 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
   discard(expected: WritePrecondition): string | undefined {
     this.#refuseIfReserved()
     const isExpected = this.#is(expected)
-    if (isExpected || this.state.incarnation === '') this.context.deleteSelf()
+    if (isExpected || this.state.incarnation === '') this.#delete()
     return isExpected ? expected.incarnation : undefined
   }
 
@@ -227,6 +238,16 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
     if (this.state.reservation) throw conflict() // [auth-reserved-cannot-fail]
   }
 
+  /** [auth-logout-is-announced] A session that has expired by itself has had no connections for a while. */
+  #delete(): void {
+    const { model, fields } = this.state
+    const { id, userId, expiresAt } = fields
+    const hasExpired = expiresAt instanceof Date && expiresAt.getTime() < Date.now() - GRACE_MS / 2
+    if (model === 'user') LoginCheck.announceEnd(this.context, String(id))
+    if (model === 'session' && !hasExpired) LoginCheck.announceEnd(this.context, String(userId))
+    this.context.deleteSelf()
+  }
+
   /** A patch takes no unique value and no parent. It gives up those of the fields that it changes. */
   #patch(patches: readonly RecordPatch[]): void {
     const before = snapshot(this.state) as Stored
@@ -249,6 +270,9 @@ export class AuthRecord<Own extends Fields = Fields> extends Actor<Stored<Own>> 
 
   /** A draft may have read the record with the `reservation` of a commit that has since been aborted. */
   #store({ reservation, ...next }: Stored): void {
+    const isBan =
+      next.model === 'user' && next.fields['banned'] === true && this.state.fields['banned'] !== true
+    if (isBan) LoginCheck.announceEnd(this.context, String(next.fields['id'])) // [auth-logout-is-announced]
     this.state = { ...next, fields: next.fields as Own, revision: this.state.revision + 1 }
     const { expiresAt } = next.fields
     const leftMs = next.expires && expiresAt instanceof Date ? expiresAt.getTime() - Date.now() : Number.NaN

@@ -1,11 +1,9 @@
 // Translates the operations of Better Auth into those of a draft. Outside of a transaction, each has a draft of its own.
 //
 // - [auth-no-drafted-login] A response has no cookie from a transaction whose commit has failed.
-// - [auth-no-false-sign-out] A response has no status of success if the adapter has failed to delete a session for it.
 
 import { randomUUID } from 'node:crypto'
-import type { BetterAuthOptions, BetterAuthPlugin } from '@better-auth/core'
-import { createAuthMiddleware } from '@better-auth/core/api'
+import type { BetterAuthOptions } from '@better-auth/core'
 import { tryGetCurrentAuthEndpointContext } from '@better-auth/core/context'
 import type { BetterAuthDBSchema } from '@better-auth/core/db'
 import {
@@ -15,13 +13,13 @@ import {
   type DBAdapter,
   type ModelTarget,
 } from '@better-auth/core/db/adapter'
-import { APIError } from '@better-auth/core/error'
-import { Bypass, MeshError, type MeshNode } from '../../index.ts'
+import { Bypass, LoginCheck, MeshError, type MeshNode } from '../../index.ts'
 import { AuthRecord, AuthSequence, AuthUser, type Stored } from './actors.ts'
 import { type Fields, oneOf, type RecordPatch, type Sorting, type Where } from './conditions.ts'
 import { AuthCounters, countersOn } from './counters.ts'
 import { type AuthDraft, asApp, atomically, changing, falseIfBeaten, untilDone } from './draft.ts'
 import { actorName, type Model, modelsOf } from './models.ts'
+import { addPlugins, failedRequests } from './plugins.ts'
 import { type AuthRow, chunksOf, find, idsOf, sorted } from './queries.ts'
 import { AuthSweep, RECORDS_AT_ONCE } from './sweep.ts'
 
@@ -49,27 +47,30 @@ export function meshAdapter(
     isInTransaction: () => false,
     run: async (work) => atomically(await outside.node(), work),
   }
-  return (options) => adapterIn(outside, withoutDefaultLimit(options))
+  return (options) => {
+    addPlugins(options)
+    const usersPerPage = options.advanced?.database?.defaultFindManyLimit ?? USERS_PER_PAGE
+    return adapterIn(outside, withoutDefaultLimit(options), usersPerPage)
+  }
 }
 
 /**
- * Better Auth gives 100 records to a query that names no limit, also where it means all. It would revoke only 100 of a user's
- * other sessions, or of a session's tokens, and answer with success.
+ * Better Auth applies its default limit to each query that names none, also where it means all. It would revoke only 100 of a user's
+ * other sessions, or of a session's tokens, and answer with success. So the app's limit holds only for pages of users.
  */
 function withoutDefaultLimit(options: BetterAuthOptions): BetterAuthOptions {
-  const database = options.advanced?.database
-  const defaultFindManyLimit = database?.defaultFindManyLimit ?? Infinity
-  return { ...options, advanced: { ...options.advanced, database: { ...database, defaultFindManyLimit } } }
+  const database = { ...options.advanced?.database, defaultFindManyLimit: Infinity }
+  return { ...options, advanced: { ...options.advanced, database } }
 }
 
-function adapterIn(scope: Scope, options: BetterAuthOptions): DBAdapter {
+function adapterIn(scope: Scope, options: BetterAuthOptions, usersPerPage: number): DBAdapter {
   return createAdapterFactory({
     config: {
       adapterId: 'actor-mesh',
       supportsArrays: true,
-      transaction: (work) => transaction(scope, (inside) => work(adapterIn(inside, options))),
+      transaction: (work) => transaction(scope, (inside) => work(adapterIn(inside, options, usersPerPage))),
     },
-    adapter: ({ schema }) => operations(scope, schema, options),
+    adapter: ({ schema }) => operations(scope, schema, options, usersPerPage),
   })(options)
 }
 
@@ -134,23 +135,6 @@ function rememberLogin(): () => void {
   }
 }
 
-/** The contexts of the requests for which a session could not be found or deleted. */
-const failedRequests = new WeakSet<object>()
-
-/**
- * A plugin for Better Auth: `plugins: [strictSignOut()]`. If the session could not be deleted, `auth.api.signOut` then throws an
- * `APIError` with the status 503. Without the plugin, only the status of a response tells, and the plain result says `success`.
- */
-export function strictSignOut(): BetterAuthPlugin {
-  const handler = createAuthMiddleware(async () => {
-    throw new APIError('SERVICE_UNAVAILABLE', { message: 'The session may still be valid. Try again.' })
-  })
-  return {
-    id: 'actor-mesh-strict-sign-out',
-    hooks: { after: [{ matcher: ({ context }) => failedRequests.has(context), handler }] },
-  }
-}
-
 /** The ends of the latest operations of each request. */
 const latestOperations = new WeakMap<object, Promise<unknown>[]>()
 
@@ -210,7 +194,12 @@ function translate(schema: BetterAuthDBSchema, models: ReadonlyMap<string, Model
   }
 }
 
-function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAuthOptions): CustomAdapter {
+function operations(
+  scope: Scope,
+  schema: BetterAuthDBSchema,
+  options: BetterAuthOptions,
+  usersPerPage: number,
+): CustomAdapter {
   const models = modelsOf(schema, options)
   const read = (query: AdapterQuery) => translate(schema, models, query)
   const newId = async ({ name }: Model): Promise<string | number> =>
@@ -231,12 +220,15 @@ function operations(scope: Scope, schema: BetterAuthDBSchema, options: BetterAut
     },
     async findOne(query) {
       const { model, where, rowOf } = read(query)
-      return rowOf((await tableOf(model).find(where, 1))[0])
+      const check = LoginCheck.current
+      const [record] = await tableOf(model).find(where, 1)
+      if (record && model.name === 'user') check?.reliesOn(String(record.fields['id']))
+      return rowOf(record)
     },
     async findMany({ sortBy, offset = 0, limit, ...query }) {
       const { model, where, rowOf } = read(query)
       const isPage = limit === Infinity && model.name === 'user' && !where.some(({ field }) => field === 'id')
-      const end = offset + (isPage ? USERS_PER_PAGE : limit)
+      const end = offset + (isPage ? usersPerPage : limit)
       const records = await forRequest(model, () => tableOf(model).find(where, end, sortBy))
       return records.slice(offset).map((record) => rowOf(record))
     },

@@ -9,4 +9,5 @@
 import '#node-version'
 
 export { AuthUser, type AuthUserFields } from './actors.ts'
-export { authActors, meshAdapter, strictSignOut } from './adapter.ts'
+export { authActors, meshAdapter } from './adapter.ts'
+export { strictSignOut } from './plugins.ts'

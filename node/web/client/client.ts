@@ -32,6 +32,7 @@ export function createClient<Gateway extends HasApi = HasApi>(options: ClientOpt
         : transport === 'http'
           ? overStream
           : overSocketAlone(),
+    ...(transport === undefined && { connectWithCookies: overStream }),
     token: async () => (typeof token === 'function' ? await token() : token) ?? undefined,
   })
   const watches = new ClientWatches(session)

@@ -21,7 +21,7 @@ export interface Client<Gateway extends HasApi> {
     name: Name,
     ...args: ListsOf<Gateway>[Name]['args']
   ): ClientList<ListsOf<Gateway>[Name]['row']>
-  /** Call it after this page has signed in or out. Watches drop their values and begin anew. Later calls are the new user's. */
+  /** Without Better Auth, call it after this page has signed in or out. Watches drop their values and begin anew. Later calls are the new user's. */
   loginChanged(): void
   /** Ends all watches and connections, and rejects open and later calls with CLIENT_CLOSED. */
   close(): void
@@ -68,6 +68,8 @@ export interface ClientPage<Row> {
   readonly rows: readonly Row[]
   /** Pass it as `after` for the next page. Undefined on the last one. */
   readonly next: string | undefined
+  /** Only while the server cannot make the rows of some actor, which may then be missing or old. */
+  readonly incomplete?: true
 }
 
 /** The rows of an index that the gateway chooses for this user. While the index is not ready, the client keeps trying. */

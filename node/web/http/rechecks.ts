@@ -3,16 +3,11 @@
 // - [no-recheck-is-missed] A gateway that was cut off catches up, and checks everything if it cannot tell what it has
 //   missed. A check that was running when a request arrived may have seen the old rights, so another one follows.
 
-import { hash } from 'node:crypto'
 import { hasCode } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { KEPT_RECHECKS, type RecentRechecks, RecheckLog } from '../../modules/rechecks/recheck-log.ts'
 import { RequestRefused } from './problems.ts'
-
-/** A user's ID, or an actor's type and name, as a digest: the log must not keep the name of a deleted user. */
-export const subjectOf = (...names: string[]): string =>
-  hash('sha256', JSON.stringify(names), 'base64').slice(0, 16)
 
 /** A login or a watch. */
 export interface Recheckable {

@@ -1,0 +1,7 @@
+// The cookie that pages can read, and whose value changes with each login. It is a digest, and signs nobody in.
+
+export const LOGIN_COOKIE = 'mesh-login'
+
+/** Its value among the cookies of a request or a page, or nothing. */
+export const loginMarkIn = (cookies: string): string =>
+  new RegExp(`(?:^|; *)${LOGIN_COOKIE}=([\\w-]{1,64})`).exec(cookies)?.[1] ?? ''
