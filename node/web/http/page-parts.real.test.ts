@@ -115,3 +115,24 @@ test('[misses-share-a-question]: a flood of unknown scripts hardly reaches the o
     older.handle.members().length - 1,
   )
 })
+
+test('[withdrawn-stays-withdrawn]: a copy that is deleted at one peer goes at all, also at new ones and after restarts', async () => {
+  const { mesh, run } = await threePeers()
+  const { dataDir } = await run(0, OLD)
+  await mesh.crash(0)
+  await mesh.restart(0)
+  const first = await run(0, NEW, dataDir)
+  const second = await run(1, NEW)
+  expect((await second.get('/assets/old.js')).status).toBe(200)
+  rmSync(join(dataDir, 'page-parts/assets%2Fold.js'))
+  expect((await first.get('/assets/old.js')).status).toBe(404)
+  const third = await run(2, NEW)
+  for (const { get } of [third, second, first]) expect((await get('/assets/old.js')).status).toBe(404)
+  await mesh.crash(0)
+  await mesh.restart(0)
+  for (const peer of [second, third, await run(0, NEW, dataDir)]) {
+    await peer.parts.refresh()
+    expect((await peer.get('/assets/old.js')).status).toBe(404)
+    expect(readdirSync(join(peer.dataDir, 'page-parts'))).not.toContain('assets%2Fold.js')
+  }
+})

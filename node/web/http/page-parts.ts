@@ -10,6 +10,8 @@
 // - [copies-never-renew] A copy of a copy expires with it. Only a peer that runs the release extends the time, or peers would pass
 //   a file around for ever.
 // - [parts-come-from-equals] A host takes no file from a peer with a lower role, which could otherwise run scripts in the host's pages.
+// - [withdrawn-stays-withdrawn] An operator withdraws a file by deleting one copy of it. That peer never fetches the file again,
+//   and the others delete their copies before they would serve them.
 
 import { randomUUID } from 'node:crypto'
 import { mkdir, open, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises'
@@ -24,6 +26,7 @@ import { isHost } from '../../driver/rights.ts'
 import { isFile } from '../../loader/paths.ts'
 import { Offers } from './offers.ts'
 import { isLastingPart, isPart } from './page-names.ts'
+import { PageReceipts } from './page-receipts.ts'
 import { isPrivateFile } from './private-files.ts'
 import { type PeerRoute, routeOf } from './route.ts'
 
@@ -37,6 +40,7 @@ const MOST_ENTRIES = 50_000
 const PIECE_BYTES = 256 * 1024
 const PIECE_MS = 10_000
 const TOPIC = 'page'
+const WITHDRAWN = 'withdrawn page'
 
 interface PieceQuestion {
   readonly name: string
@@ -61,6 +65,7 @@ const nothing = (): undefined => undefined
 export class PageParts {
   readonly #page: string
   readonly #folder: string
+  readonly #receipts: PageReceipts
   readonly #route: PeerRoute
   readonly #offers: Offers
   readonly #log: Pick<Logger, 'warn'>
@@ -76,10 +81,12 @@ export class PageParts {
   constructor(node: Pick<MeshNode, 'dataDir' | 'closed'>, page: string, log: Pick<Logger, 'warn'>) {
     this.#page = page
     this.#folder = join(node.dataDir, 'page-parts')
+    this.#receipts = new PageReceipts(node.dataDir, this.#folder)
     this.#log = log
     this.#route = routeOf(node)
     this.#offers = Offers.of(node)
     this.#offers.offer(TOPIC, () => this.#offered)
+    this.#offers.offer(WITHDRAWN, () => this.#withdrawnHere())
     this.#route.answer(PAGE_PART, (question) => this.#pieceOf(question))
     void this.refresh()
     const timer = setInterval(() => void this.refresh(), HOUR_MS).unref()
@@ -117,6 +124,30 @@ export class PageParts {
     return fetching
   }
 
+  /** Asks the other peers, and deletes the copy if one of them has withdrawn it. */
+  async isWithdrawn(name: string): Promise<boolean> {
+    const isWithdrawn = await this.#offers.some(WITHDRAWN, name, async (peer) => this.#isEqual(peer))
+    if (isWithdrawn) await this.#withdraw(name)
+    return isWithdrawn
+  }
+
+  async #withdrawnHere(): Promise<readonly string[]> {
+    const [own, files] = await Promise.all([this.#own, this.#receipts.alone()])
+    return files.map(decodeURIComponent).filter((name) => !own.has(name))
+  }
+
+  /** The receipt stays, so this peer passes the withdrawal on [withdrawn-stays-withdrawn]. */
+  async #withdraw(name: string): Promise<void> {
+    if (isPart(name) && !(await this.#own).has(name))
+      await rm(this.#pathOf(name), { force: true }).catch(this.#warn)
+  }
+
+  /** [parts-come-from-equals] */
+  #isEqual(peer: PeerId): boolean {
+    const mesh = this.#route.mesh()
+    return isAmong(mesh.roleOf(peer), isHost(mesh) ? HOSTS : CALLERS)
+  }
+
   #pathOf(name: string): string {
     return join(this.#folder, encodeURIComponent(name))
   }
@@ -136,6 +167,8 @@ export class PageParts {
   async #keepUp(): Promise<void> {
     await this.#keepOwn()
     await this.#keepOthers(MOST_BYTES.all - (await this.#sweep()))
+    for (const { peer, names } of this.#offers.ask(WITHDRAWN))
+      for (const name of await names) if (this.#isEqual(peer)) await this.#withdraw(name)
     this.#updateOffer()
   }
 
@@ -166,23 +199,29 @@ export class PageParts {
   async #sweep(): Promise<number> {
     const copies = []
     for (const file of (await readdir(this.#folder).catch(nothing)) ?? []) {
-      const path = join(this.#folder, file)
-      const found = await stat(path).catch(nothing)
-      if (found !== undefined) copies.push({ path, size: found.size, expiresAt: found.mtimeMs })
+      const found = await stat(join(this.#folder, file)).catch(nothing)
+      if (found !== undefined) copies.push({ file, size: found.size, expiresAt: found.mtimeMs })
     }
     let kept = 0
-    for (const { path, size, expiresAt } of copies.sort((a, b) => b.expiresAt - a.expiresAt)) {
+    for (const { file, size, expiresAt } of copies.sort((a, b) => b.expiresAt - a.expiresAt)) {
       // The hour spares a file that is still being written or served.
-      if (expiresAt + HOUR_MS > Date.now() && kept + size <= MOST_BYTES.all) kept += size
-      else await rm(path, { force: true })
+      if (expiresAt + HOUR_MS > Date.now() && kept + size <= MOST_BYTES.all) {
+        kept += size
+        if (!file.startsWith('.')) await this.#receipts.write(file, new Date(expiresAt))
+      } else {
+        await this.#receipts.remove(file) // [receipt-follows-its-copy]
+        await rm(join(this.#folder, file), { force: true })
+      }
     }
+    await this.#receipts.sweep()
     return kept
   }
 
   /** Resolves with the file's size, or with undefined if the peer does not give it. */
   async #copy(peer: PeerId, name: string): Promise<number | undefined> {
     const mesh = this.#route.mesh()
-    if (!isAmong(mesh.roleOf(peer), isHost(mesh) ? HOSTS : CALLERS)) return undefined // [parts-come-from-equals]
+    if (!this.#isEqual(peer)) return undefined
+    if (await this.#receipts.isAlone(encodeURIComponent(name))) return undefined // [withdrawn-stays-withdrawn]
     const pieces: Uint8Array[] = []
     let offset = 0
     for (;;) {
@@ -203,6 +242,7 @@ export class PageParts {
       await writeFile(unfinished, Buffer.concat(pieces), { flush: true })
       await expireIn(unfinished, keepMs)
       await rename(unfinished, this.#pathOf(name))
+      await this.#receipts.write(encodeURIComponent(name), new Date(Date.now() + keepMs))
     } finally {
       await rm(unfinished, { force: true })
     }

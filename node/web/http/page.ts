@@ -45,7 +45,7 @@ export interface PageOptions {
 
 type Found =
   | { readonly kind: 'file'; readonly path: string; readonly stats: Stats }
-  | { readonly kind: 'folder' | 'private' | 'missing' }
+  | { readonly kind: 'folder' | 'private' | 'missing' | 'copy' }
 
 /** Hidden files, secrets and data are not served. Without a folder, nothing is. Symbolic links are followed. */
 export function servePage(folder: string | undefined, options: PageOptions = {}): RequestListener {
@@ -79,10 +79,12 @@ class ServedPage {
     const wanted = await this.#step(() => this.#find(request, response))
     if (wanted === undefined) return
     const { name } = wanted
-    const isFetched = wanted.found.kind === 'missing' && (await this.#parts?.fetch(name))
+    const isCopy =
+      wanted.found.kind === 'copy' || (wanted.found.kind === 'missing' && (await this.#parts?.fetch(name)))
+    if (isCopy && (await this.#parts?.isWithdrawn(name))) return refuse(response)
     const body = await this.#step(async () => {
       if (response.destroyed) return undefined
-      const found = isFetched ? await this.#findCopy(name) : wanted.found
+      const found = isCopy ? await this.#findCopy(name) : wanted.found
       return found.kind === 'file' ? this.#open(request, response, name, found) : refuse(response)
     })
     if (body === undefined) return
@@ -135,7 +137,8 @@ class ServedPage {
         .writeHead(301, { location: `/${path}/${query}`, 'cache-control': 'no-cache' })
         .end()
     if (found.kind !== 'missing') return { name, found } // [own-page-comes-first]
-    if (!isDeepLink(request, asked)) return { name, found: await this.#findCopy(name) }
+    if (!isDeepLink(request, asked))
+      return { name, found: (await this.#parts?.find(name)) ? { kind: 'copy' } : found }
     response.setHeader('vary', 'accept, sec-fetch-dest')
     const document = await findPublic(join(folder, `${name}.html`))
     if (document.kind === 'file') return { name: `${name}.html`, found: document }
