@@ -34,6 +34,8 @@ export interface Address {
 export interface CheckpointRecord extends Address {
   readonly kind: 'checkpoint'
   readonly parent: string | undefined
+  /** It sorts by this text instead of its ID [later-checkpoint-ranks-higher]. */
+  readonly rank?: string
   /** The checkpoint without the values of its channels. */
   readonly frame: StoredValue
   readonly metadata: StoredValue
@@ -94,6 +96,9 @@ export function scopeOf(generation?: string, namespace?: string): string {
   return namespace === undefined ? generation : hashOf([generation, namespace])
 }
 
+/** The scope in which the checkpoints of `scope` that have a rank are listed by that. */
+export const rankedScope = (scope: string): string => `${scope}~`
+
 export class LangGraphRecord extends Actor<RecordState> {
   static readonly actorName = 'LangGraphRecord'
   static readonly options = { idleMs: RECORD_IDLE_MS }
@@ -108,10 +113,12 @@ export class LangGraphRecord extends Actor<RecordState> {
     /** The IDs of checkpoints sort by time. Each is in its three scopes, and under the name of its parent. */
     history: index(({ generation, record }: RecordState) => {
       if (record?.kind !== 'checkpoint') return undefined
-      const { id, namespace, parent = id } = record
+      const { id, namespace, rank, parent = id } = record
       const scopes = [scopeOf(), scopeOf(generation), scopeOf(generation, namespace)]
+      const ranked =
+        rank === undefined ? [] : scopes.map((scope) => ({ key: [rankedScope(scope), rank] as const }))
       if (parent !== id) scopes.push(checkpointName(generation, { ...record, id: parent }))
-      return scopes.map((scope) => ({ key: [scope, id] as const }))
+      return [...scopes.map((scope) => ({ key: [scope, id] as const })), ...ranked]
     }),
   }
   override state: RecordState = { generation: '', record: null }

@@ -22,10 +22,18 @@ class Till extends Actor {
 }
 const till = () => currentCall()!.context.actor(Till, 'one')
 
+/** The objects whose method `work` has run. */
+const agents: { state: { notes: string[] }; remind(): void }[] = []
+
 async function start() {
   const works: (() => Promise<unknown>)[] = []
   class Agent extends Actor {
+    override state = { notes: [] as string[] }
+    remind() {
+      this.schedule.after(1000, this.remind)
+    }
     work(n: number) {
+      agents.push(this)
       return works[n]!()
     }
     begin(n: number) {
@@ -328,6 +336,33 @@ test('[part-is-followed-or-skipped] a task that runs again and leaves out a call
   const outcome = inMethod(() => saver.once(graph).invoke({ log: [] }, thread)).catch((error) => error.code)
   expect((await Promise.all([crashAt('paying'), outcome]))[1]).toBe('AMBIGUOUS_RERUN')
 })
+
+test.each(['sync', 'exit'] as const)(
+  'with the durability %s, a task cannot make what a rerun would lose',
+  async (durability) => {
+    const { mesh, saver, inMethod } = await start()
+    const self = () => agents.at(-1)!
+    const attempts = {
+      send: () => till().send.pay('tea'),
+      'change the state': () => self().state.notes.push('tea'),
+      'use this.schedule': () => self().remind(),
+    }
+    for (const [what, attempt] of Object.entries(attempts)) {
+      const graph = new StateGraph(Log)
+        .addNode('task', async () => void (await attempt()))
+        .addEdge(START, 'task')
+        .compile({ checkpointer: saver })
+      const run = () => saver.once(graph).invoke({ log: [] }, { ...on(what), durability })
+      const work = () => {
+        self().state.notes.push('before the graph')
+        return run()
+      }
+      await expect(inMethod(work)).rejects.toThrow(`a task of a graph can't ${what}`)
+    }
+    await mesh.advance('1 minute')
+    expect(await mesh.actor(Till, 'one').paid()).toEqual([])
+  },
+)
 
 test('a graph whose tasks call an actor goes on through a crash at each record', async () => {
   let saver: MeshSaver

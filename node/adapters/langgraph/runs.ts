@@ -11,7 +11,8 @@
 // - [answer-is-used-once] LangGraph keeps the answer of a `Command` among the writes of a checkpoint, and would give it to the
 //   next `interrupt`, too. So an attempt that finds its input taken does not see that write.
 // - [task-has-its-own-trail] A graph that goes on skips its finished tasks, and so their calls to actors. The mesh would fail
-//   such a rerun of the method, unless it knows to which task each call belongs.
+//   such a rerun of the method, unless it knows to which task each call belongs. It then also refuses a task's changes
+//   to the method's own actor, which such a rerun would lose.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { AsyncLocalStorageProviderSingleton } from '@langchain/core/singletons'
@@ -96,8 +97,9 @@ export function attemptOn(thread: string): RunAttempt | undefined {
 /** Names the task of a graph to which the running code belongs, alike in each attempt [task-has-its-own-trail]. */
 function runningTask(): string | undefined {
   const attempt = attempts.getStore()
-  const metadata = attempt?.isSync && AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata
+  const metadata = attempt && AsyncLocalStorageProviderSingleton.getRunnableConfig()?.metadata
   if (!attempt || typeof metadata?.langgraph_checkpoint_ns !== 'string') return undefined
+  if (!attempt.isSync) return '' // Its steps can be repeated with other names.
   // The task's own ID stems from its checkpoint. The first one of a graph may not be stored yet, and then gets another ID.
   const parents = metadata.langgraph_checkpoint_ns.split('|').slice(0, -1)
   return hashOf([attempt.run, ...parents, JSON.stringify([metadata.langgraph_step, metadata.langgraph_path])])

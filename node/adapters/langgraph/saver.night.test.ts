@@ -347,6 +347,56 @@ test('[latest-has-no-child] a server whose clock is behind loses no turn', async
   }
 })
 
+test('[later-checkpoint-ranks-higher] a fork from a server whose clock is behind is the newest', async () => {
+  const { mesh, saver } = await start()
+  const at = (id: string) => ({ configurable: { ...on('t').configurable, checkpoint_id: id } })
+  async function follow(by: MeshSaver, parent: string | undefined, id: string) {
+    const { config = on('t') } = (await by.getTuple(parent ? at(parent) : on('t'))) ?? {}
+    await by.put(config, { ...emptyCheckpoint(), id }, { source: 'fork', step: 0, parents: {} }, {})
+    expect((await saver.get(on('t')))?.id).toBe(id)
+  }
+  const listed = async (options = {}) =>
+    (await all(saver.list(on('t'), options))).map(({ checkpoint }) => checkpoint.id)
+  for (const id of ['5', '6', '7']) await follow(saver, undefined, id)
+  const slow = new MeshSaver(mesh.peer(1))
+  await follow(slow, '5', '2')
+  await follow(slow, undefined, '3')
+  await follow(slow, '6', '1')
+  await follow(saver, undefined, '8')
+  expect(await listed()).toEqual(['8', '1', '3', '2', '7', '6', '5'])
+  expect(await listed({ before: at('3'), limit: 2 })).toEqual(['2', '7'])
+  expect((await saver.get(at('2')))?.id).toBe('2')
+})
+
+test.each(['sync', 'async', 'exit'] as const)(
+  '[deleted-thread-stays-deleted] a running graph with the durability %s stores nothing after a deletion',
+  async (durability) => {
+    const { mesh, saver } = await start()
+    let isDeleting = false
+    async function remove() {
+      if (isDeleting) await new MeshSaver(mesh.peer(1)).deleteThread('t')
+      if (isDeleting) expect(await saver.getTuple(on('t'))).toBeUndefined()
+      return { log: ['first'] }
+    }
+    const inner = new StateGraph(Log)
+      .addNode('inner', () => ({}))
+      .addEdge(START, 'inner')
+      .compile()
+    const graph = new StateGraph(Log)
+      .addSequence({ remove, inner })
+      .addEdge(START, 'remove')
+      .compile({ checkpointer: saver })
+    const ask = (text: string) => graph.invoke({ log: [text] }, { ...on('t'), durability })
+    await ask('secret')
+    isDeleting = true
+    await expect(ask('more')).rejects.toThrow('was deleted')
+    await mesh.advance('1 minute')
+    expect(await sizes(mesh.node)).toEqual([])
+    isDeleting = false
+    expect((await ask('anew')).log[0]).toBe('anew')
+  },
+)
+
 // Earlier releases have stored such actors. If this test fails, the change needs a migration and a mesh version.
 test('a thread of release 0.4 can be read', async () => {
   const { mesh, saver } = await start()

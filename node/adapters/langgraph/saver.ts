@@ -20,6 +20,7 @@ import {
 import { MeshError, type MeshNode } from '../../index.ts'
 import type { Address, TaskRecord } from './actors.ts'
 import { ChunkSet, type StoredValue } from './chunks.ts'
+import { type KnownCheckpoint, KnownCheckpoints, rankAfter } from './known-checkpoints.ts'
 import {
   attemptOn,
   type GraphMethod,
@@ -43,6 +44,7 @@ const FORMAT_WITH_SENDS = 4
  */
 export class MeshSaver extends BaseCheckpointSaver {
   readonly #threads: GraphThreads
+  readonly #known = new KnownCheckpoints()
 
   constructor(node: MeshNode, serde?: SerializerProtocol) {
     super(serde)
@@ -87,8 +89,18 @@ export class MeshSaver extends BaseCheckpointSaver {
   async getTuple(config: GraphConfig): Promise<CheckpointTuple | undefined> {
     const { thread, namespace = '', id } = searchOf(config)
     if (thread === undefined) return undefined
-    for await (const found of this.#threads.find({ thread, namespace, id }, 1))
-      return this.#tuple(id === undefined ? await this.#threads.lastDescendant(found) : found)
+    for await (const newest of this.#threads.find({ thread, namespace, id }, 1)) {
+      const found = id === undefined ? await this.#threads.lastDescendant(newest) : newest
+      const { generation, record } = found
+      const { conversation: known } = this.#known.get(record) ?? {}
+      const conversation = known?.generation === generation ? known : { generation }
+      this.#known.set(record, {
+        conversation,
+        rank: record.rank,
+        isNewest: id === undefined && record === newest.record,
+      })
+      return this.#tuple(found)
+    }
     return undefined
   }
 
@@ -120,6 +132,7 @@ export class MeshSaver extends BaseCheckpointSaver {
     refuseRepeatableWrite()
     const address = addressOf(config, checkpoint.id)
     const parent = searchOf(config).id
+    const placing = this.#place(address, parent, metadata)
     // An unchanged channel comes from an earlier checkpoint, so a first one has none. We take the value as it is given:
     // its version does not identify it, because two forks count the same versions.
     const isFirst = parent === undefined && metadata.source !== 'fork'
@@ -127,17 +140,44 @@ export class MeshSaver extends BaseCheckpointSaver {
       ([name]) => !isFirst || Object.hasOwn(newVersions, name),
     )
     const chunks = new ChunkSet()
-    const [frame, stored, channels] = await Promise.all([
+    const [{ conversation, rank }, frame, stored, channels] = await Promise.all([
+      placing,
       this.#dump({ ...checkpoint, channel_values: {} }, chunks),
       this.#dump(metadata, chunks),
       Promise.all(values.map(async ([name, value]) => [name, await this.#dump(value, chunks)] as const)),
     ])
     await this.#threads.write(
-      { kind: 'checkpoint', ...address, parent, frame, metadata: stored, channels },
+      { kind: 'checkpoint', ...address, parent, ...(rank && { rank }), frame, metadata: stored, channels },
       chunks,
-      attemptOn(address.thread),
+      attemptOn(address.thread) ?? conversation,
     )
     return configOf(address)
+  }
+
+  /** Finds the conversation of a new checkpoint, and its rank. The first checkpoint of a subgraph follows one of the graph above. */
+  async #place(
+    address: Address,
+    parent: string | undefined,
+    { parents = {} }: CheckpointMetadata,
+  ): Promise<KnownCheckpoint> {
+    const known = (id: string | undefined) => (id ? this.#known.get({ ...address, id }) : undefined)
+    const [before, same] = [known(parent), known(address.id)]
+    const { conversation = { generation: undefined } } =
+      before ?? Object.values(parents).map(known).find(Boolean) ?? {}
+    if (same?.conversation === conversation) return same
+    const wasNewest = before?.isNewest
+    if (before) before.isNewest = false
+    this.#known.set(address, { conversation, isNewest: false }) // The writes of its tasks may come at once.
+    const newest = before && (wasNewest ? (before.rank ?? parent) : await this.#newestIn(address))
+    const placed = { conversation, rank: newest && rankAfter(newest, address.id), isNewest: true }
+    this.#known.set(address, placed)
+    return placed
+  }
+
+  async #newestIn({ thread, namespace }: Address): Promise<string | undefined> {
+    for await (const { record } of this.#threads.find({ thread, namespace, id: undefined }, 1))
+      return record.rank ?? record.id
+    return undefined
   }
 
   /** Stores all these writes of a task, or none. */
@@ -156,7 +196,7 @@ export class MeshSaver extends BaseCheckpointSaver {
     await this.#threads.write(
       { kind: 'task', ...address, task: taskId, writes: stored },
       chunks,
-      attemptOn(address.thread),
+      attemptOn(address.thread) ?? this.#known.conversationOf(address),
     )
   }
 

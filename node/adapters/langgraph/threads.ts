@@ -1,4 +1,4 @@
-// Writes and finds the records of threads (actors.ts). It caches nothing, so any peer can serve any thread.
+// Writes and finds the records of threads (actors.ts). It caches no content, so any peer can serve any thread.
 //
 // To write a checkpoint, it asks which of its chunks the thread lacks, and sends those and the checkpoint in one transaction.
 // A value with megabytes of new content needs several. If the caller dies between two, some chunks are there that nothing
@@ -11,7 +11,7 @@
 // - [latest-has-no-child] A thread goes on from a checkpoint without a child. LangGraph makes IDs from the clock, so the highest
 //   one alone would lose the turns of a server whose clock is behind.
 
-import { currentCall, type MeshNode } from '../../index.ts'
+import { currentCall, MeshError, type MeshNode } from '../../index.ts'
 import {
   type Address,
   type AnyRecord,
@@ -25,11 +25,13 @@ import {
   RECORDS_PER_TRANSACTION,
   type RecordState,
   type RunRecord,
+  rankedScope,
   scopeOf,
   type TaskRecord,
   threadName,
 } from './actors.ts'
 import { ChunkSet, childrenOf, type StoredValue } from './chunks.ts'
+import type { Conversation } from './known-checkpoints.ts'
 import { type RunAttempt, takesInput } from './runs.ts'
 
 /** [saver-calls-stand-alone] */
@@ -69,10 +71,13 @@ interface QueuedRecord {
   readonly resolve: (stored: Promise<void>) => void
 }
 
+/** Whose writes go together. A run with `once` needs no conversation, because its token ends with the thread. */
+export type Writer = RunAttempt | Conversation
+
 export class GraphThreads {
   readonly #node: MeshNode
-  /** For each attempt with a write under way, and each thread with one of no attempt. */
-  readonly #waiting = new Map<RunAttempt | string, QueuedRecord[]>()
+  /** For each writer with a write under way. */
+  readonly #waiting = new Map<Writer, QueuedRecord[]>()
   /** The attempts that have stored that their input is taken. */
   readonly #taken = new WeakSet<RunAttempt>()
 
@@ -81,13 +86,12 @@ export class GraphThreads {
   }
 
   /** Writes that come while one of their thread is under way go together. Thousands of parallel tasks would time out otherwise. */
-  write(record: ThreadRecord, chunks: ChunkSet, attempt: RunAttempt | undefined): Promise<void> {
-    const writer = attempt ?? record.thread
+  write(record: ThreadRecord, chunks: ChunkSet, writer: Writer): Promise<void> {
     const isIdle = !this.#waiting.has(writer)
     const queue = this.#waiting.get(writer) ?? []
     this.#waiting.set(writer, queue)
     const written = new Promise<void>((resolve) => queue.push({ record, chunks, resolve }))
-    if (isIdle) void this.#drain(record.thread, attempt, queue)
+    if (isIdle) void this.#drain(record.thread, writer, queue)
     return written
   }
 
@@ -108,17 +112,33 @@ export class GraphThreads {
     if (id !== undefined && before !== undefined && id >= before) return
     const generation = thread === undefined ? undefined : await this.#generation(thread)
     if (thread !== undefined && generation === undefined) return
+    const scope = scopeOf(generation, namespace)
+    const prefixes = (id === undefined ? [scope, rankedScope(scope)] : [scope]).map((each) => [each] as const)
+    const end =
+      id === undefined && before !== undefined ? await this.#placeOf(scopeOf(generation), before) : undefined
     const query = {
-      prefix: [scopeOf(generation, namespace)] as const,
-      ...(id === undefined ? before !== undefined && { lt: before } : { gte: id, lte: id }),
+      prefixes,
+      ...(id === undefined ? end !== undefined && { lt: end } : { gte: id, lte: id }),
       reverse: true,
       limit: Math.min(wanted, RECORDS_PER_PAGE),
     }
-    for await (const { generation, record } of paged((after) =>
+    for await (const { key, state } of paged((after) =>
       this.#history().page({ ...query, after, states: true }),
-    ))
-      if (record?.kind === 'checkpoint' && (namespace === undefined || record.namespace === namespace))
-        yield { generation, record }
+    )) {
+      const { generation, record } = state
+      if (record?.kind !== 'checkpoint' || (namespace !== undefined && record.namespace !== namespace))
+        continue
+      if (key[1] === (id ?? record.rank ?? record.id)) yield { generation, record }
+    }
+  }
+
+  /** The text by which the checkpoint with that ID sorts. */
+  async #placeOf(scope: string, id: string): Promise<string> {
+    const { rows } = await outside(() =>
+      this.#history().page({ prefix: [scope, id], limit: 1, states: true }),
+    )
+    const record = rows[0]?.state.record
+    return (record?.kind === 'checkpoint' && record.rank) || id
   }
 
   /** Goes from child to child, and at a fork to the newest ([latest-has-no-child]). */
@@ -137,8 +157,8 @@ export class GraphThreads {
     const prefix = [generation, 'task', checkpointName(generation, checkpoint)] as const
     const query = { prefix, limit: RECORDS_PER_PAGE }
     const tasks: TaskRecord[] = []
-    for await (const { record } of paged((after) => this.#parts().page({ ...query, after, states: true })))
-      if (record?.kind === 'task') tasks.push(record)
+    for await (const { state } of paged((after) => this.#parts().page({ ...query, after, states: true })))
+      if (state.record?.kind === 'task') tasks.push(state.record)
     return tasks
   }
 
@@ -161,34 +181,34 @@ export class GraphThreads {
     return generation === (await this.#generation(record.thread)) ? chunks : undefined
   }
 
-  async #drain(thread: string, attempt: RunAttempt | undefined, queue: QueuedRecord[]): Promise<void> {
+  async #drain(thread: string, writer: Writer, queue: QueuedRecord[]): Promise<void> {
     while (queue.length > 0) {
       const group = queue.splice(0)
-      const stored = outside(() => this.#store(thread, attempt, group)) // [saver-calls-stand-alone]
+      const stored = outside(() => this.#store(thread, writer, group)) // [saver-calls-stand-alone]
       for (const { resolve } of group) resolve(stored)
       await Promise.allSettled([stored])
     }
-    this.#waiting.delete(attempt ?? thread)
+    this.#waiting.delete(writer)
   }
 
-  async #store(
-    thread: string,
-    attempt: RunAttempt | undefined,
-    group: readonly QueuedRecord[],
-  ): Promise<void> {
+  async #store(thread: string, writer: Writer, group: readonly QueuedRecord[]): Promise<void> {
+    const [attempt, conversation] = 'token' in writer ? [writer, undefined] : [undefined, writer]
     const records = group.map(({ record }) => record)
     const chunks = new ChunkSet()
     for (const each of group) for (const [hash, chunk] of each.chunks.byHash) chunks.byHash.set(hash, chunk)
-    let generation = chunks.byHash.size === 0 ? undefined : await this.#generation(thread)
+    let generation =
+      conversation?.generation ?? (chunks.byHash.size === 0 ? undefined : await this.#generation(thread))
     const missing = await this.#missing(generation, records.flatMap(valuesOf), chunks)
     const inOrder: AnyRecord[] = [...missing, ...records] // [chunks-before-their-users]
     for (const batch of batchesOf(inOrder, RECORDS_PER_TRANSACTION)) {
       const takes = attempt !== undefined && !this.#taken.has(attempt) && takesInput(attempt, batch)
       if (takes) batch.push({ kind: 'run', thread, run: attempt.run, isTaken: true }) // [input-taken-with-its-effect]
       generation = await this.#thread(thread).write(batch, generation, attempt?.token)
-      if (generation === undefined) return this.#store(thread, attempt, group) // The thread was deleted meanwhile.
+      if (generation === undefined && conversation?.generation) throw wasDeleted(thread) // [deleted-thread-stays-deleted]
+      if (generation === undefined) return this.#store(thread, writer, group) // The thread was deleted before this conversation.
       if (takes) this.#taken.add(attempt)
     }
+    if (conversation) conversation.generation = generation
   }
 
   async #missing(
@@ -226,6 +246,12 @@ export class GraphThreads {
   }
 }
 
+const wasDeleted = (thread: string): Error =>
+  new MeshError(
+    'BAD_STATE_CHANGE',
+    `this run ends, because its thread "${thread}" was deleted. To begin a new conversation, invoke the graph again`,
+  )
+
 /** Goes down the chunks of some values, level by level. `visit` gets hashes, and returns those to go on with. */
 async function descend(
   values: readonly StoredValue[],
@@ -239,16 +265,21 @@ async function descend(
   }
 }
 
+interface RecordRow {
+  readonly key: readonly string[]
+  readonly state: RecordState
+}
+
 interface RecordPage {
-  readonly rows: readonly { readonly state: RecordState }[]
+  readonly rows: readonly RecordRow[]
   readonly next: string | undefined
 }
 
-async function* paged(read: (after: string | undefined) => Promise<RecordPage>): AsyncGenerator<RecordState> {
+async function* paged(read: (after: string | undefined) => Promise<RecordPage>): AsyncGenerator<RecordRow> {
   let after: string | undefined
   do {
     const { rows, next } = await outside(() => read(after))
-    for (const { state } of rows) yield state
+    yield* rows
     after = next
   } while (after !== undefined)
 }
