@@ -141,6 +141,18 @@ test('all pairs of a deleted end go, also if every peer crashes meanwhile', asyn
   expect(await left('Article')).toEqual([])
 })
 
+test('removePairs spares the pairs that are added while it runs', async () => {
+  const { mesh, node, of, left } = await stage()
+  await Promise.all(users(1100).map((user) => of(user, 'tea').add()))
+  await node.actor(Article, 'tea').delete()
+  while (await of(users(1100).toSorted()[0]!, 'tea').has()) await mesh.advance(1)
+  await mesh.advance(2)
+  await of('zoe', 'tea').add()
+  expect(await node.hasActor(Article, 'tea')).toBe(true)
+  await mesh.advance('1 minute')
+  expect(await left()).toEqual(['zoe:tea'])
+})
+
 test('a class adds fields, methods and indexes', async () => {
   const { node } = await stage()
   await node.actor(Member, pair('ada', 'red')).join('admin')

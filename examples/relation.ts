@@ -50,13 +50,18 @@ export abstract class Relation extends Actor<PairState> {
     return existed
   }
 
+  /** For `removePairs`. The pair may have been removed and added again since its row was read. */
+  removeIfAddedBy(time: Date): void {
+    if (this.state.since === null || this.state.since <= time) this.context.deleteSelf()
+  }
+
   /** A read stores nothing, so asking for a missing pair makes no actor. */
   has(): boolean {
     return this.state.since !== null
   }
 }
 
-/** Removes all pairs with one end. Each page is a step of the workflow, so that the mesh stores the calls of only one. */
+/** Removes the pairs that one end has now, and none that is added later. Each page is a step of the workflow, so that the mesh stores the calls of only one. */
 export async function removePairs(
   flow: Workflow,
   context: ActorContext,
@@ -64,12 +69,17 @@ export async function removePairs(
   direction: 'byFrom' | 'byTo',
   end: string,
 ): Promise<void> {
-  const removePage = async ({ key: idempotencyKey }: { key: string }) => {
-    const { rows } = await context.index(type, direction).page({ prefix: [end], limit: 1000 })
+  const title = `remove ${type.name} ${direction}`
+  const began = await flow.step(`${title} from now`, () => context.time)
+  const removePage = async (idempotencyKey: string, after: string | undefined) => {
+    const { rows, next } = await context.index(type, direction).page({ prefix: [end], limit: 1000, after })
     // Without a key, a step that throws after some of its calls would get no retry.
-    await Promise.all(rows.map(({ name }) => context.actor(type, name).with({ idempotencyKey }).remove()))
-    return rows.length
+    await Promise.all(
+      rows.map(({ name }) => context.actor(type, name).with({ idempotencyKey }).removeIfAddedBy(began)),
+    )
+    return next
   }
-  let page = 1
-  while (await flow.step(`remove ${type.name} ${direction} ${page}`, removePage)) page++
+  let after: string | undefined
+  for (let page = 1; page === 1 || after !== undefined; page++)
+    after = await flow.step(`${title} ${page}`, ({ key }) => removePage(key, after))
 }
