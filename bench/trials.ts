@@ -43,7 +43,7 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   'damaged-files': { peers: 3, run: damagedFiles },
   crowd: { peers: 3, run: crowd },
   pm2: { peers: 1, times: 10, run: pm2 },
-  'rude-growth': { peers: 3, actors: 20, clients: 3, run: rudeGrowth },
+  'rude-growth': { peers: 3, actors: 20, clients: 1, run: rudeGrowth },
   'rude-user': { peers: 3, minutes: 1, actors: 200, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },

@@ -1,11 +1,13 @@
 // `mesh export`: writes the change feed of a type as JSON lines, or the stored state of one actor.
 
 import { StringDecoder } from 'node:string_decoder'
+import type { ExportEnd } from '../node/modules/past/backup/export.ts'
+import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
-import { EXIT } from './helpers/exit-codes.ts'
+import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
-import { wrap } from './helpers/output.ts'
+import { count, wrap } from './helpers/output.ts'
 import { parseActor } from './helpers/parse.ts'
 
 interface Options extends CommonOptions {
@@ -27,7 +29,7 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
 
   mesh export Account/ada > ada.jsonl
 
-An export has every call that was answered before it began, but is no snapshot of one instant. Without --follow, only the exit code 0 says that it is complete. The tags are:
+Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing. Alarms, sends, workflows and half-done calls are left behind, and counted on standard error: "mesh backup" takes those too. The tags are:
 
   {"$date": "2030-01-31T00:00:00.000Z"}      a Date
   {"$bigint": "12"}                          a BigInt
@@ -56,16 +58,34 @@ An export has every call that was answered before it began, but is no snapshot o
       written = written.then(() => writeLine(io, line))
       return written.then(() => io.flushed())
     }
+    let end: ExportEnd | undefined
     try {
-      await run.services
+      end = await run.services
         .control(dataDir)
         .exportType({ type: argument(run, 0), after, follow }, write, over.signal)
     } finally {
       await written.finally(forget)
       await io.flushed()
     }
-    return over.signal.aborted && !follow ? EXIT.interrupted : EXIT.ok
+    if (end !== undefined) return report(io, end)
+    return follow ? EXIT.ok : EXIT.interrupted
   },
+}
+
+function report(
+  io: Io,
+  { leftBehind: { alarms, sends, workflows, calls }, unreadable }: ExportEnd,
+): ExitCode {
+  const kinds = Object.entries({ alarm: alarms, send: sends, workflow: workflows, 'half-done call': calls })
+  const left = kinds.flatMap(([kind, number]) => (number > 0 ? count(number, kind) : []))
+  const notes = [
+    ...(left.length > 0
+      ? [`an export has only states, and leaves behind ${left.join(', ')}. "mesh backup" takes them along`]
+      : []),
+    ...unreadable.map((why) => `left out, because its records cannot be read: ${printable(why)}`),
+  ]
+  for (const note of notes) io.err(wrap(note, '  ', 'mesh: '))
+  return unreadable.length > 0 ? EXIT.failed : EXIT.ok
 }
 
 async function exportOne(run: CommandRun): Promise<undefined> {

@@ -96,7 +96,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
     ...(restored.warnings ?? []).map((warning) => wrap(`Warning: ${warning}.`)),
     `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}${key}` : ''}\n`,
     'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
-    'It is paused: no alarm, job or workflow runs until "mesh resume".\n',
+    'It is paused: no alarm, job, workflow, stored send or half-done call runs until "mesh resume".\n',
     isFile ? '' : wrap(ofArchive),
   ].join('')
 }

@@ -19,7 +19,7 @@ export const resumeCommand: CommandSpec = {
     if (resumed) {
       await confirm(
         run,
-        'starts the alarms, jobs and workflows of the whole mesh, with all that they do outside of it. What is overdue runs at once, and the mesh cannot be paused again',
+        'starts the alarms, jobs, workflows, stored sends and half-done calls of the whole mesh, with all that they do outside of it. What is overdue runs at once, and the mesh cannot be paused again',
       )
       await control.send('POST /v1/resume')
     }

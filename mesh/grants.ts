@@ -167,6 +167,7 @@ export const GRANTS = {
     // Backups and the archive.
     flush: HOSTS,
     keepJournals: HOSTS,
+    holdWrites: HOSTS,
     watermark: HOSTS,
     copyLength: HOSTS,
     archived: HOSTS,

@@ -26,6 +26,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     'checkpoints that name another method',
     'pools of workers',
     'imports and restores of states above 64 MiB',
+    'restores that know transactions, and make calls wait',
     'errors for the writes of a method whose trail is too large',
   ],
 }

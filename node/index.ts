@@ -56,6 +56,7 @@ export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
 export { ActorError, type ErrorCode, MeshError, PublicError } from './api/errors.ts'
 export {
   type Change,
+  type Changes,
   type ChangesOptions,
   type CountsPage,
   type Index,
@@ -106,4 +107,6 @@ export type {
 } from './api/workflow-types.ts'
 export { pool } from './modules/pools/pool.ts'
 export { PoolWorker } from './modules/pools/worker.ts'
+/** @internal For the adapter of Better Auth, which ends the open connections of a session with that session. */
+export { LoginCheck } from './modules/rechecks/login-check.ts'
 export { createNode, restoreMesh, verifyArchive } from './on-demand.ts'

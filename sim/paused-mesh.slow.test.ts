@@ -62,6 +62,10 @@ class Account extends Actor<{ balance: number }> {
     this.state.balance--
     void this.context.actor(Account, to).send.receive()
   }
+  payAndClose(to: string): void {
+    this.pay(to)
+    this.context.deleteSelf()
+  }
   async tip(waiter: string, cook: string): Promise<void> {
     this.state.balance -= 2
     await this.context.actor(Account, waiter).receive()
@@ -114,6 +118,8 @@ class Restore extends AppRun {
     onTestFinished(() => this.end())
   }
 
+  afterResume = async (): Promise<void> => {}
+
   override call = super.call
   override ask = super.ask
   override pause = super.pause
@@ -155,6 +161,7 @@ class Restore extends AppRun {
     isStuck = false
     await restored
     await this.pause(10_000)
+    await this.afterResume()
   }
 
   protected async beforeBackup(): Promise<void> {}
@@ -198,28 +205,55 @@ test.each([1, 3])('[paused-mesh-begins-nothing], and wakes nobody for it, on %i 
   expect(happened.toSorted()).toEqual(OVERDUE.toSorted())
 })
 
-test('[pause-splits-no-work]: a send arrives, and a job runs if somebody asks for it', async () => {
+const balances = (run: Restore, ...names: string[]) =>
+  Promise.all(names.map((name) => run.call('Account', name, 'balance')))
+
+test('a job runs in the pause if somebody asks for it', async () => {
   await new Restore(1, async (run) => {
-    expect(await run.call('Account', 'shop', 'balance')).toBe(11)
-    expect(await run.call('Account', 'ada', 'balance')).toBe(9)
     await run.ask(({ jobs }) => jobs.run('yearly'))
     await run.pause(1000)
     expect(outside.splice(0)).toEqual(['job of yearly'])
   }).play()
 })
 
-test('[pause-splits-no-work]: so does the send of an actor that has slept for lack of memory', async () => {
-  const look = async (run: Restore) => expect(await run.call('Account', 'shop', 'balance')).toBe(11)
-  await new Restore(1, look, 1).play()
-})
+test.each([
+  [1, 'nothing', undefined],
+  [1, 'calls', undefined],
+  [1, 'calls', 1],
+  [3, 'calls', undefined],
+  [3, 'stops', undefined],
+])(
+  '[pause-holds-stored-work]: a send and a half-done call end after the resume, on %i peers with %s and %s bytes',
+  async (size, what, actorBytes) => {
+    const whilePaused = async (run: Restore) => {
+      if (what !== 'nothing') expect(await balances(run, 'ada', 'bob')).toEqual([9, 10])
+      if (what === 'stops') await run.strike()
+      await run.pause(5000)
+      expect(await balances(run, 'shop', 'waiter', 'cook')).toEqual([10, 11, 10])
+    }
+    const restore = new Restore(size, whilePaused, actorBytes)
+    // The targets come first, because a call would start the senders in any case.
+    restore.afterResume = async () => {
+      expect(await balances(restore, 'shop', 'waiter', 'cook')).toEqual([11, 11, 11])
+      expect(await balances(restore, 'ada', 'bob')).toEqual([9, 8])
+    }
+    await restore.play()
+  },
+)
 
-test.each([1, 3])('[pause-splits-no-work]: an entered call finishes, on %i peers', async (size) => {
-  await new Restore(size, async (run) => {
-    // The cook comes first, because a call to Bob would start him in any case.
-    expect(await run.call('Account', 'cook', 'balance')).toBe(11)
-    expect(await run.call('Account', 'waiter', 'balance')).toBe(11)
-    expect(await run.call('Account', 'bob', 'balance')).toBe(8)
-  }).play()
+test('[pause-holds-stored-work]: a new send goes, but not past a held one, and a deletion waits', async () => {
+  const restore = new Restore(1, async (run) => {
+    await run.call('Account', 'ada', 'pay', 'shop')
+    await run.call('Account', 'ada', 'pay', 'baker')
+    await run.call('Account', 'eve', 'payAndClose', 'baker')
+    await run.pause(5000)
+    expect(await balances(run, 'shop', 'baker')).toEqual([10, 12])
+    await run.call('Account', 'ada', 'payAndClose', 'shop')
+    await run.pause(5000)
+    expect(await balances(run, 'shop')).toEqual([10])
+  })
+  restore.afterResume = async () => expect(await balances(restore, 'shop', 'ada')).toEqual([13, 10])
+  await restore.play()
 })
 
 test.each([

@@ -1028,7 +1028,10 @@ function absenceAtEnd(before: Absence | undefined, wasKept: boolean, keepsName?:
 /** For the history: the pending records that a snapshot replaces, including earlier snapshots that were never written. */
 function foldedOf(pending: readonly PendingRecord[]): readonly FoldedChange[] {
   const folded: FoldedChange[] = []
-  for (const item of pending.slice(-MAX_FOLDED)) {
+  // A restore has to see each change of a transaction, and the first change, which shows that no record is missing in between.
+  const isListed = ({ change }: PendingRecord, at: number): boolean =>
+    at === 0 || at >= pending.length - MAX_FOLDED || change?.method.includes('\0') === true
+  for (const item of pending.filter(isListed)) {
     const { sequence, change } = item
     if (change !== undefined) folded.push([sequence, change.method, change.call?.caller ?? null])
     else if (item !== pending.at(-1)) folded.push([sequence, upkeepNote('snapshot'), null])

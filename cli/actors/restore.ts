@@ -23,6 +23,7 @@ interface Options extends KeyOptions {
   readonly source?: string
   readonly deleteCreated?: boolean
   readonly dryRun?: boolean
+  readonly force?: boolean
   readonly yes?: boolean
 }
 
@@ -56,6 +57,7 @@ export const restoreCommand: CommandSpec = {
       "with --source: a file with its key (default: that of the peer's archive)",
     )
     command.option('--delete-created', 'delete the actors that were created after that time')
+    command.option('--force', 'also if that may undo only a part of a transaction')
     command.option('--dry-run', 'only show what would change')
   },
   async run(run) {
@@ -68,12 +70,13 @@ export const restoreCommand: CommandSpec = {
       source: given,
       deleteCreated,
       dryRun,
+      force,
     } = run.options<Options>()
     const source = given === undefined || given.includes('://') ? given : resolve(run.io.cwd, given)
     const { key } = keyOf(run)
     if (key !== undefined && source === undefined)
       throw new UsageError('--key-file is for --source. Give both, or neither')
-    const asked = { at, record, prefix, gte, lte, source, key, deleteCreated, dryRun }
+    const asked = { at, record, prefix, gte, lte, source, key, deleteCreated, dryRun, force }
     const actors = argument(run, 0)
     if (record !== undefined && (at !== undefined || source !== undefined || !actors.includes('/')))
       throw new UsageError(
@@ -95,6 +98,10 @@ async function restore(run: CommandRun, request: RestoreActorsRequest): Promise<
     if (isNone(plan)) return restore(run, { ...request, dryRun: true })
     const deleted = request.deleteCreated ? `, and deletes ${plan.createdSince.count}` : ''
     run.io.err(textOf(plan, { ...request, dryRun: true }))
+    if (!request.force && plan.splitFrom.count + plan.unchecked.count > 0)
+      throw new UsageError(
+        'that may undo only a part of some transactions, so nothing was changed. To restore all the same, add --force',
+      )
     await confirm(
       run,
       `replaces the states of ${count(plan.changed.count + plan.broughtBack.count, 'actor')}${deleted}`,
@@ -169,6 +176,8 @@ function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Restore
     isNone(result) ? '  no such actor, neither then nor now\n' : `  ${result.unchanged.count} unchanged\n`,
     line(result.sentAgain, `on their way at that time, and ${done('sent again')}`, send),
     line(result.stillUnderWay, 'on their way now (repeat the command when they have arrived)', send),
+    line(result.splitFrom, 'in transactions with them, but not restored (needs --force)'),
+    line(result.unchecked, 'with records that are gone, so their transactions are unknown (needs --force)'),
     result.failed.count > 0 ? `  ${result.failed.count} failed:\n` : '',
     ...result.failed.first.map(({ name, why }) => wrap(printable(`${name}: ${why}`), '      ', '    ')),
   ].join('')

@@ -20,7 +20,8 @@ export interface CurrentCall {
   forbidRerun(name: string): Promise<void>
   /**
    * For a library that resumes its own work, and skips what is done. At each request of this call, `partOf` names the part of
-   * that work to which the running code belongs, if any. A rerun may leave out the calls of a whole part.
+   * that work to which the running code belongs, if any. A rerun may leave out the calls of a whole part, so a part can neither
+   * change the state nor send. The empty name stands for a part whose calls count as those of the method.
    */
   splitTrail(partOf: () => string | undefined): void
 }

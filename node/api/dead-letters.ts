@@ -18,7 +18,7 @@ export interface DeadLetter extends ActorName {
   readonly job?: string
   /** The ID of the workflow. A retry continues it, and dropping the letter removes it. */
   readonly workflow?: string
-  /** The name and the message of the last error, with its actor if a nested call has thrown it, and its code. `ERASED`: its sender was deleted, and it cannot be retried. */
+  /** The name and the message of the last error, with its actor if a nested call has thrown it, and its code. `ERASED`: its sender or its target was deleted, so it has no arguments, and cannot be retried. */
   readonly cause: string
   readonly code: string | undefined
   /**

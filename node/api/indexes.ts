@@ -160,10 +160,12 @@ export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly rows: readonly IndexRow<Key, Value>[]
   /** Undefined on the last page. It contains the last row's key and name, and any peer takes it, until a release changes keys of the index. */
   readonly next: string | undefined
+  /** Only while some actor's migration or index function fails: its rows may be missing or old. `status()` names it. */
+  readonly incomplete?: true
 }
 
 /**
- * A page with `states: true`. It leaves out an actor whose state cannot be migrated, until that is repaired. Unless it is watched,
+ * A page with `states: true`. It leaves out an actor whose state cannot be migrated, and is then `incomplete`. Unless it is watched,
  * it ends early if its states would have over 64 MiB besides the largest, and `next` leads on.
  */
 export interface StatesPage<Key = IndexKey, Value = unknown, State = unknown> extends IndexPage<Key, Value> {
@@ -180,6 +182,8 @@ export interface CountsPage<Key = IndexKey> {
   readonly rows: readonly PrefixCount<Key>[]
   /** Undefined on the last page, and for `prefixes`. */
   readonly next: string | undefined
+  /** See {@link IndexPage.incomplete}. */
+  readonly incomplete?: true
 }
 
 export interface IndexStatus {
@@ -286,6 +290,12 @@ export interface ChangesOptions {
   readonly follow?: boolean | undefined
   /** Aborting it ends the feed with CALL_CANCELLED. */
   readonly signal?: AbortSignal | undefined
+}
+
+/** The result of `changes`. */
+export interface Changes<State = unknown> extends AsyncIterable<Change<State>> {
+  /** True while a loop over it has left out a state that cannot be migrated. That state comes when it is repaired. */
+  readonly incomplete: boolean
 }
 
 export interface Change<State = unknown> {

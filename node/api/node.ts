@@ -9,7 +9,7 @@ import type { ArchiveOptions } from './archive.ts'
 import type { CallOptions } from './call-options.ts'
 import type { CLOSE } from './close.ts'
 import type { MeshDefinition } from './definition.ts'
-import type { Change, ChangesOptions, IndexOf, StatesOf } from './indexes.ts'
+import type { Changes, ChangesOptions, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
 import type { Logger } from './logger.ts'
 import type { Audit } from './membership.ts'
@@ -333,11 +333,8 @@ export interface MeshNode {
    * Needs the role `host`, and the key if there is one. Rejects with CURSOR_EXPIRED if `after` is too old. With
    * `follow: false`, also with MESH_UNAVAILABLE after 30 s without progress.
    */
-  changes<A extends AnyActor>(
-    type: ActorClass<A>,
-    options?: ChangesOptions,
-  ): AsyncIterable<Change<StateOf<A>>>
-  changes(type: string, options?: ChangesOptions): AsyncIterable<Change>
+  changes<A extends AnyActor>(type: ActorClass<A>, options?: ChangesOptions): Changes<StateOf<A>>
+  changes(type: string, options?: ChangesOptions): Changes
   /**
    * Creates an actor before its first call, or again after a deletion with `keepName`.
    * Resolves when it has started and is durable. Rejects like a call, and with BAD_INPUT if the actor exists.

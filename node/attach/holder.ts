@@ -105,8 +105,11 @@ export class DirectoryHolder {
     await this.#releases.read()
     this.#releases.meet(hello.candidate)
     const control = isControlled ? await import('../ops/control/routes.ts') : undefined
-    const routes = control?.controlRoutes(peer, fileOf(options.actors ?? {}), (...backup) =>
-      runningRows(peer.runtime.parts, ...backup),
+    const routes = control?.controlRoutes(
+      peer,
+      fileOf(options.actors ?? {}),
+      (...backup) => runningRows(peer.runtime.parts, ...backup),
+      (type, since) => peer.runtime.past.backups.export(type, since),
     )
     try {
       this.#server = await serveNode(dataDir, routes, (socket) => this.accept(socket))

@@ -1,13 +1,14 @@
 // Watches, feeds and sockets that go on from one peer of a process to the next (current-peer.ts). Each begins anew there.
 
 import type { ActorClass } from '../api/actor.ts'
-import type { Change, ChangesOptions } from '../api/indexes.ts'
+import type { ChangesOptions } from '../api/indexes.ts'
 import { wasTakenBack } from '../api/lineage.ts'
 import { outside } from '../api/running-call.ts'
 import type { WatchState } from '../api/watch.ts'
 import { MESH } from '../driver/mesh-handle.ts'
 import type { HostPath, PathRequest } from '../modules/connections/host-path.ts'
 import type { PassEnd } from '../modules/queries/feed/change-feed.ts'
+import type { FeedEntry } from '../modules/queries/feed/feed-loops.ts'
 import type { Following } from '../modules/watches/reader.ts'
 import { NOT_BEGUN } from '../modules/watches/subscription.ts'
 import type { RealNode } from '../peer/real-node.ts'
@@ -110,7 +111,7 @@ export async function* lastingChanges(
   current: CurrentPeer,
   type: string | ActorClass,
   { after, ...options }: ChangesOptions,
-): AsyncGenerator<readonly Change[], undefined> {
+): AsyncGenerator<readonly FeedEntry[], undefined> {
   let end: PassEnd | undefined
   for (;;) {
     const peer = current.ready ?? (await current.wait((next) => next, { ...options, timeoutMs: NO_LIMIT_MS }))

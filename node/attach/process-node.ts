@@ -37,7 +37,7 @@ import { defaultLimits } from '../limits/runtime-limits.ts'
 import { SocketHolder } from '../modules/connections/socket-holder.ts'
 import { KeyValue } from '../modules/kv/kv.ts'
 import { cursorOf } from '../modules/queries/feed/cursor.ts'
-import { feedLoops, onceEach } from '../modules/queries/feed/feed-loops.ts'
+import { changeLoops } from '../modules/queries/feed/feed-loops.ts'
 import { makeIndexRef, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
 import { WatchReader, type WatchRelay } from '../modules/watches/reader.ts'
 import { serveMetrics, unavailablePage } from '../ops/metrics/server.ts'
@@ -488,10 +488,9 @@ class ProcessNode {
     const { type } = queriedType(this.#tenancy.types, given)
     const { after, follow } = options
     if (after !== undefined && after !== null) cursorOf(after)
-    return feedLoops(type, options, (signal) => {
+    return changeLoops(type, options, (signal) => {
       const batches = lastingChanges(this.#current, given, { after, follow, signal })
-      const next = async () => (await outside(() => batches.next())).value
-      return follow === false ? onceEach(next) : next
+      return async () => (await outside(() => batches.next())).value
     })
   }) as MeshNode['changes']
 

@@ -3,7 +3,7 @@
 import type { ActorClass, AnyActor, AnyRef, DeactivateReason, RefOf, StateOf } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { CLOSE } from '../api/close.ts'
-import type { Change, ChangesOptions, IndexOf, StatesOf } from '../api/indexes.ts'
+import type { Changes, ChangesOptions, IndexOf, StatesOf } from '../api/indexes.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { LeaveOutcome, NodeEvents } from '../api/node.ts'
 import { needed, type Services } from '../api/services.ts'
@@ -98,12 +98,9 @@ export abstract class BaseNode {
     const { states } = this.#parts.runtime.queries
     return ((...args: Parameters<StatesOf>) => QUERY_OF_NODE.request(() => states(...args))) as StatesOf
   }
-  changes<A extends AnyActor>(
-    type: ActorClass<A>,
-    options?: ChangesOptions,
-  ): AsyncIterable<Change<StateOf<A>>>
-  changes(type: string, options?: ChangesOptions): AsyncIterable<Change>
-  changes(type: string | ActorClass, options?: ChangesOptions): AsyncIterable<Change> {
+  changes<A extends AnyActor>(type: ActorClass<A>, options?: ChangesOptions): Changes<StateOf<A>>
+  changes(type: string, options?: ChangesOptions): Changes
+  changes(type: string | ActorClass, options?: ChangesOptions): Changes {
     return this.#parts.runtime.queries.changes(type, options)
   }
 

@@ -213,7 +213,7 @@ async function restore(
   )
   const outlook = isComplete
     ? 'The previous mesh shut down cleanly, so this one continues where it stopped'
-    : 'The previous mesh did not shut down cleanly, so its last seconds may be missing. This one is paused: no alarm, job or workflow runs until "mesh resume"'
+    : 'The previous mesh did not shut down cleanly, so its last seconds may be missing. This one is paused: no alarm, job, workflow, stored send or half-done call runs until "mesh resume"'
   logger.warn(
     { code: 'RESTORED' },
     `the mesh is restored with ${actors} actors, as of ${new Date(at).toISOString()}. ${outlook}`,

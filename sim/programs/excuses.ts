@@ -3,14 +3,14 @@
 
 export const EXCUSES = {
   relaxed: 'Relaxed durability loses answered calls with their keys',
-  'send to a deleted actor': 'A send to a recently deleted actor leaves no dead letter',
+  'deleted target': 'A deletion erases the dead letters and the own sends of its actor',
   'only the caller is told': 'If a deletion or an error ends a half-done call, only its caller is told',
   'first arguments': 'A call with a key keeps its first arguments',
   'other arguments': "That key changes with a call's arguments",
   'key of app and method': 'between a keyed call of the app and one of a method',
   'node after a throw': 'A retry repeats what a branch does through the node after its method has thrown',
   'equal calls': 'Equal calls of parallel branches can swap answers if the timing changes',
-  'restored copy': 'A restored copy still delivers sends, so it can repeat their mails',
+  'restored copy': 'A resumed restore repeats what the original did later',
 } as const
 
 export type Excuse = keyof typeof EXCUSES

@@ -272,7 +272,7 @@ function styleOf(seed: number, upgrades: boolean): fc.Arbitrary<Style> {
 }
 
 /** The program of a seed. `upgrades`: it begins under the last release. */
-export const programOf = async (seed: number, upgrades = false): Promise<Program> =>
-  (
-    await fc.sample(styleOf(seed, upgrades).chain(programsOf), { seed, numRuns: 1, plugins: [fc.unbiased()] })
-  )[0]!
+export const programOf = async (seed: number, upgrades = false): Promise<Program> => {
+  const programs = styleOf(seed, upgrades).chain(programsOf)
+  return (await fc.sample<Program>(programs, { seed, numRuns: 1, plugins: [fc.unbiased()] }))[0]!
+}

@@ -183,7 +183,7 @@ class Oracle {
       this.#blame(last ? 'the answer is not that of the run that counts' : LOST, op, ifRelaxed(op))
     if (last || evidence.hasLetter(op)) return
     if (claim === 'owed') {
-      this.#blame('work is lost in silence', op, evidence.isDeleted(op.actor) && 'send to a deleted actor')
+      this.#blame('work is lost in silence', op, evidence.isDeleted(op.actor) && 'deleted target')
     }
     if (seen.executed === 'died' && evidence.hasEffect(op.ops)) {
       const hasEnded =

@@ -5,7 +5,7 @@ import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
 import { CLOSE } from '../../node/api/close.ts'
 import { MeshError } from '../../node/api/errors.ts'
-import type { Change, ChangesOptions, StatesOf } from '../../node/api/indexes.ts'
+import type { Changes, ChangesOptions, StatesOf } from '../../node/api/indexes.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import type { TransactionOptions, TransactionWork } from '../../node/api/transactions.ts'
@@ -214,8 +214,8 @@ export class PeerNode extends BaseNode implements MeshNode {
   }
 
   /** A feed that ends is waited for like a call, and one that follows like a watch. */
-  override changes(type: string | ActorClass, options?: ChangesOptions): AsyncIterable<Change<never>> {
-    const changes = super.changes(type as string, options) as AsyncIterable<Change<never>>
+  override changes(type: string | ActorClass, options?: ChangesOptions): Changes<never> {
+    const changes = super.changes(type as string, options) as Changes<never>
     return options?.follow === false ? driven(this.#wait, changes) : changes
   }
 

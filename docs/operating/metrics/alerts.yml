@@ -153,7 +153,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The mesh is paused since its restore, so its alarms, jobs and workflows wait.
+          summary: The mesh is paused since its restore, so its stored work waits.
           description: Run mesh resume, unless this is a copy that must not reach the outside.
 
       - alert: ActorMeshArchiveBehind

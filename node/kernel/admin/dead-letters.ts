@@ -35,10 +35,16 @@ import type { Clock } from '../../ports/ports.ts'
 import { Debounce, sleep, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { currentScope } from '../call/scope.ts'
-import { argumentsIn, makeTarget, NO_ARGUMENTS } from '../call/target.ts'
+import { argumentsIn, makeTarget } from '../call/target.ts'
 import { nameWrites } from '../call/writes.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
-import { BEFORE_REPEATS, DEAD_LETTERS, type FailedWork } from '../task-queue/failed-work.ts'
+import {
+  BEFORE_REPEATS,
+  DEAD_LETTERS,
+  ERASED,
+  type FailedWork,
+  withoutArguments,
+} from '../task-queue/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
 import { hasRoom, Loads, sizeOf } from '../task-queue/send-room.ts'
 import type { TaskQueueDraft } from '../task-queue/task-queue-draft.ts'
@@ -52,8 +58,6 @@ export const RESOLVE_WORKFLOW = '#workflow'
 const NOTICE_MS = 100
 /** A deletion waits this long for the new notice. It is also the margin for clocks that differ. */
 const ERASE_MS = 5000
-/** The error code of a stub, which is what remains of a letter from a deleted actor [letters-go-with-actor]. */
-const ERASED = 'ERASED'
 /** The pause before a deletion tries again to erase its letters. */
 const ERASE_AGAIN_MS = 1000
 /** The most characters to which a cause grows with the errors of its letter's calls. */
@@ -90,16 +94,11 @@ interface DeadLetterParts {
 export const lettersIn = (state: object): Iterable<StoredLetter> => (state as State).letters.values()
 
 /** What remains of a letter from a deleted actor [letters-go-with-actor]. The cause goes too, because errors quote arguments. */
-const stubOf = ({ origin: { from }, target, method, attempts, code }: FailedWork): FailedWork => ({
-  origin: {},
-  target,
-  method,
-  args: NO_ARGUMENTS,
-  init: NO_ARGUMENTS,
-  attempts,
-  cause: `this send of a deleted ${typeOfActor(must(from, 'the sender of an erased letter'))} has failed${code ? ` with ${code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
-  code: ERASED,
-})
+const stubOf = (work: FailedWork): FailedWork =>
+  withoutArguments(
+    work,
+    `this send of a deleted ${typeOfActor(must(work.origin.from, 'the sender of an erased letter'))} has failed${work.code ? ` with ${work.code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
+  )
 
 /** The letter `whole`, which now also stands for the call that it has made [step-and-call-share-letter]. */
 function withCall<Work extends FailedWork>(whole: Work, call: FailedWork): Work {
@@ -114,7 +113,8 @@ function withCall<Work extends FailedWork>(whole: Work, call: FailedWork): Work 
 
 /** Why the letter cannot be retried. Undefined if it can. */
 function whyRefused({ code, origin: { repeats } }: FailedWork, force: boolean): string | undefined {
-  if (code === ERASED) return 'its arguments were erased with its sender, so it can only be dropped'
+  if (code === ERASED)
+    return 'its arguments were erased with its sender or its target, so it can only be dropped'
   if (force || repeats === undefined) return undefined // [repeat-needs-force]
   return `its retry would repeat ${nameWrites(repeats)}. Undo those writes, or check that they may happen twice. Then use "mesh dead-letters retry --force" or node.admin.deadLetters.retry(ids, { force: true }). Or finish the work by hand, and drop the letter`
 }

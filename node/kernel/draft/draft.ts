@@ -3,6 +3,8 @@
 // are encoded as a patch, so the method cannot change the state later through objects that it has kept.
 //
 // - [kept-date-is-loud] A Date that a call has got from the state, or put there, refuses changes once the call has ended.
+// - [stored-object-is-frozen] So does an object, list, Map or Set that a call has put there. Nobody can see whether the method has
+//   kept it, as in `this.#board = this.state.board = []`.
 
 import { types } from 'node:util'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
@@ -42,10 +44,10 @@ const isView = (value: object): boolean => partOf(value) !== undefined
  */
 const spareCopies = new WeakMap<Binary, WeakRef<Binary>>()
 
-const keptDates = new Freezer(() => {
+const kept = new Freezer(() => {
   throw new MeshError(
     'BAD_STATE_CHANGE',
-    'a Date of the state was changed after its call had ended, where nothing stores it. Take it from this.state in each call. If you mean a copy, keep or store snapshot(value) from actor-mesh',
+    'a Date, Map or Set of the state was changed after its call had ended, where nothing stores it. Take it from this.state in each call. If you mean a copy, keep or store snapshot(value) from actor-mesh',
   )
 })
 
@@ -94,7 +96,12 @@ export class Draft implements CallState, DraftContext {
   }
 
   set state(value: unknown) {
+    this.beforeChange?.()
     this.#state = value
+  }
+
+  guardChanges(check: () => void): void {
+    this.beforeChange = check
   }
 
   see(stored: object, parent: DraftPart | undefined, key: unknown): unknown {
@@ -204,8 +211,9 @@ export class Draft implements CallState, DraftContext {
     this.#base.letGo()
     this.onEnd?.()
     // [kept-date-is-loud]
-    if (this.#dates) for (const date of this.#dates) keptDates.freezeDate(date)
-    if (this.#changed?.dates) for (const date of this.#changed.dates) keptDates.freezeDate(date)
+    if (this.#dates) for (const date of this.#dates) kept.freezeDate(date)
+    if (this.#changed?.dates) for (const date of this.#changed.dates) kept.freezeDate(date)
+    if (this.call) for (const each of this.#changed?.containers ?? []) kept.freeze(each) // [stored-object-is-frozen]
     if (this.call && (this.#arrays ?? this.#changed?.arrays)) this.#watchArrays(this.call.owner)
     for (const [stored, copy] of this.#borrowed ?? []) spareCopies.set(stored, new WeakRef(copy))
     this.#borrowed = undefined

@@ -27,10 +27,15 @@ export class Freezer {
       const members =
         types.isMap(value) || types.isSet(value) ? [...value.entries()].flat() : Object.values(value)
       for (const member of members) if (isData(member)) all.add(member)
-      for (const name of mutatorsOf(value)) Reflect.defineProperty(value, name, this.#refusal)
-      Object.freeze(value)
+      this.freeze(value)
     }
     return all
+  }
+
+  /** Not what it contains. */
+  freeze(container: object): void {
+    for (const name of mutatorsOf(container)) Reflect.defineProperty(container, name, this.#refusal)
+    Object.freeze(container)
   }
 
   /** Exchanges the prototype, because defining each setter on the Date would slow down every call that reaches one. */

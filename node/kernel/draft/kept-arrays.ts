@@ -103,7 +103,7 @@ export class KeptArrays {
   }
 
   /** Call it at the end of a write, with the arrays that the write stores. Throws BAD_STATE_CHANGE [kept-array-is-loud]. */
-  check(method: string | undefined, { arrays, replaced }: Omit<ChangedLeaves, 'dates'>): void {
+  check(method: string | undefined, { arrays, replaced }: Pick<ChangedLeaves, 'arrays' | 'replaced'>): void {
     if (this.#watched.length === 0) return
     for (const array of arrays?.keys() ?? []) this.#forget(array)
     for (const path of replaced ?? []) this.#forgetAt(path)

@@ -21,12 +21,14 @@ export type ArrayPaths = ReadonlyMap<Binary, string>
 /** The copies of stored typed arrays that a call has got. */
 export type ArrayOrigins = ReadonlyMap<Binary, Origin>
 
-/** The typed arrays and Dates that are new, changed or moved. A method gets no views of those, so it may have kept them. */
+/** What is new in a state, and the typed arrays and Dates that are changed or moved. A method gets no views of those, so it may have kept them. */
 export interface ChangedLeaves {
   readonly arrays: ArrayPaths | undefined
   /** The paths at which a new array has replaced whatever was there. None leads through a list, whose items may only have moved. */
   readonly replaced: ReadonlySet<string> | undefined
   readonly dates: readonly Date[] | undefined
+  /** The objects, lists, Maps and Sets that are new. */
+  readonly containers: readonly object[] | undefined
 }
 
 /** Where the walk has found an object: under `key` of the object at `above`. */
@@ -58,6 +60,7 @@ class TreeWalk implements ChangedLeaves {
   arrays: Map<Binary, string> | undefined
   replaced: Set<string> | undefined
   dates: Date[] | undefined
+  containers: object[] | undefined
 
   constructor(copies: ArrayOrigins | undefined) {
     this.#copies = copies
@@ -80,8 +83,12 @@ class TreeWalk implements ChangedLeaves {
     const visitMember: VisitMember = (memberKey, member) => {
       if (!this.visit(member, place, memberKey)) isConstant = false
     }
-    if (part === undefined) forEachMember(value, visitMember)
-    else part.forEachChanged(visitMember)
+    if (part !== undefined) part.forEachChanged(visitMember)
+    else {
+      this.containers ??= []
+      this.containers.push(value)
+      forEachMember(value, visitMember)
+    }
     place.isConstant = isConstant
     return isConstant
   }

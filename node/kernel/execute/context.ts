@@ -3,7 +3,7 @@
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
 import { CONNECTIONS, type Connections } from '../../api/connections.ts'
-import type { Change, ChangesOptions, StatesOf } from '../../api/indexes.ts'
+import type { Changes, ChangesOptions, StatesOf } from '../../api/indexes.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL, type Strayed } from '../../api/running-call.ts'
 import { needed, type Services } from '../../api/services.ts'
@@ -29,7 +29,7 @@ export interface ContextData {
 
 /** What the contexts of one host share. */
 export interface ContextServices extends Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states'> {
-  readonly changes: (type: string | ActorClass, options: ChangesOptions) => AsyncIterable<Change>
+  readonly changes: (type: string | ActorClass, options: ChangesOptions) => Changes
   readonly services: Services | undefined
   readonly connections: (context: Context) => Connections
 }
@@ -102,7 +102,12 @@ export class Context implements ActorContext, ContextData {
     const { watch } = throughCall(this, namedCall(this))
     return ((type: string, options?: ChangesOptions) => {
       const feed = this.#reachable.changes(type, { ...options, follow: options?.follow ?? false })
-      return { [Symbol.asyncIterator]: () => watch(() => feed[Symbol.asyncIterator]()) }
+      return {
+        [Symbol.asyncIterator]: () => watch(() => feed[Symbol.asyncIterator]()),
+        get incomplete() {
+          return feed.incomplete
+        },
+      }
     }) as ActorContext['changes']
   }
 

@@ -110,6 +110,8 @@ export class LocalExecutor implements Executor {
     const draft = work.kind === 'stateless' ? NO_STATE : (extension?.draftFor(work) ?? this.#draft(work))
     const scope = this.#scope(work, draft)
     try {
+      if (work.kind === 'write' && draft instanceof OwnCallState)
+        runAppCode(scope, () => draft.checkUnchanged())
       const values = decodeArguments(work.args, this.#makeRef(scope)) as unknown[]
       const returned = scope.run(() => (extension ? extension.call(work, values) : this.#call(work, values)))
       if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)

@@ -40,7 +40,7 @@ export function explain(info: TypeInfo, method: string, error: unknown): unknown
 export const changedFrozen = (what: string): Error =>
   new MeshError(
     'BAD_STATE_CHANGE',
-    `${what}. If the object is from the state that a constructor has set, that is frozen, because the stored state replaces it. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, as of a constant, use snapshot(value) from actor-mesh`,
+    `${what}. If a constructor or an earlier call has put the object into the state, it is frozen, because nothing would store its changes. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, as of a constant, store snapshot(value) from actor-mesh`,
   )
 
 /** For a checkpoint that names a read, a transaction or a hook. `method` is undefined for a function that is no method. */

@@ -39,7 +39,7 @@ async function once({ key }: ActorContext, name: string, work: Work): Promise<un
   scope.supervisor?.check('once')
   // The work may have got a part of the state from a variable of the method.
   if (scope.draft instanceof Draft)
-    scope.draft.beforeChange ??= () => scope.checkNotInWork('change the state')
+    scope.draft.beforeChange ??= () => scope.checkMayChange('change the state')
   const inCaller = AsyncLocalStorage.snapshot() // The work begins when the trail is stored, in another asynchronous context.
   const run = async (): Promise<Uint8Array> => encoded(name, await inCaller(() => scope.runWork(name, work)))
   return decoded(scope, await answerOnce(scope, name, run))

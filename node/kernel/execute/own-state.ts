@@ -6,11 +6,14 @@
 // - [failure-discards-object] A failed call may have changed fields, and nobody knows which. So its object is
 //   discarded, and the next call gets one that is made from the log. So the call has changed nothing, like any other
 //   failed call [atomic-calls].
+// - [late-change-is-loud] A change between two calls is in no record, so a crash, a throw or a move would lose it silently. The next
+//   write fails for it, as a read does.
 // - [own-state-is-exclusive] Nothing runs alongside a call, not even reads, because there is only one set of fields.
 
 import { types } from 'node:util'
 import { checkUser, decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { encodeValue } from '../../../checkpoint/records/large-value.ts'
+import type { Patch } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Bytes } from '../../../checkpoint/records/rope.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
@@ -50,8 +53,30 @@ export class OwnCallState implements CallState {
   }
 
   get isChanged(): boolean {
-    const state = asLoaded.get(this.#actor) ?? this.#base.state
-    return difference(state, stateOf(this.#type, this.#actor)) !== undefined
+    return difference(this.#stored, stateOf(this.#type, this.#actor)) !== undefined
+  }
+
+  /** Call it before a write's method. Throws BAD_STATE_CHANGE [late-change-is-loud]. */
+  checkUnchanged(): void {
+    let patch: Patch | undefined
+    try {
+      patch = this.#patchTo(stateOf(this.#type, this.#actor))
+    } catch {} // The method may repair what keeps `getState` from working.
+    if (patch === undefined) return
+    throw new MeshError(
+      'BAD_STATE_CHANGE',
+      `${this.#type}.getState() has changed since the last call, as by a timer or by work that a method has not awaited. That change is not stored. Await the work inside the method, or let the timer call a method that makes the change: this.context.actor(${this.#type}, this.context.name).method()`,
+      { executed: 'no' },
+    )
+  }
+
+  get #stored(): unknown {
+    return asLoaded.get(this.#actor) ?? this.#base.state
+  }
+
+  #patchTo(present: object): Patch | undefined {
+    const patch = difference(this.#stored, present)
+    return this.#unknown ? this.#unknown.spare(this.#stored, patch) : patch // [keep-unknown-fields]
   }
 
   encodeResult(result: unknown): Uint8Array {
@@ -60,11 +85,9 @@ export class OwnCallState implements CallState {
 
   finish(): Bytes | undefined {
     if (!this.#isRead) asLoaded.delete(this.#actor)
-    const state = asLoaded.get(this.#actor) ?? this.#base.state
     const present = stateOf(this.#type, this.#actor)
-    let patch = difference(state, present)
-    if (this.#unknown !== undefined) patch = this.#unknown.spare(state, patch) // [keep-unknown-fields]
-    const bytes = patch && encodePatch(state, patch)
+    const patch = this.#patchTo(present)
+    const bytes = patch && encodePatch(this.#stored, patch)
     if (!this.#isRead) checkTree(present)
     return bytes
   }

@@ -571,6 +571,11 @@ export class Host {
     const why =
       elsewhere.moveFor(shard, info, frame.method) ?? elsewhere.moveForVersion(shard, info, frame.version)
     if (why !== undefined) return { kind: 'retry', why }
+    for (const module of this.#modules) {
+      const waits = module.whyWriteWaits?.(frame)
+      if (waits !== undefined && (frame.transaction || !info.readOnly.has(frame.method)))
+        return { kind: 'retry', why: waits }
+    }
     return isForReader(frame, info, shard)
       ? this.residents.readerOf(key, shard)
       : this.residents.activationOf({ key, shard })
@@ -615,6 +620,7 @@ export class Host {
     for (const shard of registry.shards.values())
       if (shard.owner === this.#init.boot && shard.status.kind === 'moving') void this.#handOvers.add(shard)
     if (this.#wasPaused && !registry.isPaused) {
+      this.#init.taskQueue.endPause()
       this.#init.wakeUps.resume() // [pause-forgets-nothing]
       this.#waker.startOver()
     }

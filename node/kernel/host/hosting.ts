@@ -172,8 +172,11 @@ export function makeHosting(init: HostingInit): Hosting {
 
 function taskQueueServices(init: HostingInit, wakeUps: WakeUps): TaskQueueServices {
   const { mesh, clock, logger, events } = init
+  const { promise: resumed, resolve: endPause } = Promise.withResolvers<void>()
   return {
     ...init,
+    resumed,
+    endPause,
     generation: () => (mesh.registry ? generationOfTasks(mesh.registry) : 0),
     workVersion: () => workVersionAt(mesh.registry?.version),
     oldReleaseOf: (n) => oldReleaseOf(mesh.registry, n),

@@ -331,7 +331,7 @@ export class Residents {
 
   /**
    * Starts the actor for its stored work. Resolves when it serves, or cannot. A paused mesh only loads the actor, and only if
-   * its `wakeAt` is missing or 0, because it may have sends that have to go on [pause-splits-no-work].
+   * its `wakeAt` is missing or 0, because it may have a prepared transaction [pause-splits-no-transaction].
    */
   async wake(resident: Pick<Resident, 'key' | 'shard' | 'newest'>): Promise<void> {
     const { key, shard, newest } = resident

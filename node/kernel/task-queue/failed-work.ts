@@ -200,9 +200,25 @@ export function nextAttemptAt(
   return again < (nextTime(every, plannedAt, wall) ?? Number.POSITIVE_INFINITY) ? again : undefined
 }
 
-/** A send to a deleted `target` leaves no dead letter, whose arguments would outlast the deletion. */
+/** The error code of a stub: a letter without arguments, which would outlast the deletion of its sender or its target. */
+export const ERASED = 'ERASED'
+
+export const withoutArguments = (
+  { target, method, attempts }: Pick<FailedWork, 'target' | 'method' | 'attempts'>,
+  cause: string,
+): FailedWork => ({
+  origin: {},
+  target,
+  method,
+  args: NO_ARGUMENTS,
+  init: NO_ARGUMENTS,
+  attempts,
+  cause,
+  code: ERASED,
+})
+
 export const isForDeleted = (target: ActorKey, error: unknown): boolean =>
   hasCode(error, 'NOT_FOUND') && error.wasDeleted === true && error.actor === target
 
 /** Ends the log line about a send to a deleted actor, after "and". */
-export const NOT_KEPT = 'is not kept, because that actor was deleted'
+export const NOT_KEPT = 'is kept as a dead letter without its arguments, because that actor was deleted'

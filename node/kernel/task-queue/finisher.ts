@@ -9,6 +9,7 @@ import { Backoff, NO_LIMIT_MS } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, plainError, toFrame } from '../messages/remote-error.ts'
+import type { TaskQueueServices } from './services.ts'
 import type { TaskQueueDelegate } from './task-queue-runner.ts'
 
 /** The time-out of a rerun. No caller may wait for a rerun, so without a limit it could block its actor for ever. */
@@ -20,6 +21,7 @@ const AGAIN_MOST_MS = 5 * 60_000
 interface FinisherDelegate extends Pick<TaskQueueDelegate, 'entry' | 'log'> {
   readonly services: {
     readonly clock: Clock
+    readonly taskQueue: Pick<TaskQueueServices, 'isPaused' | 'resumed'>
     readonly isMissing: (caller: CallerId) => boolean
     warn(entry: FinisherDelegate['entry'], text: string, error: Error): void
   }
@@ -64,7 +66,16 @@ export class Finisher {
 
   /** Reruns the calls that the actor's previous object has left unfinished. The latest goes first: it has seen the present state. */
   resume(): void {
-    for (const entry of [...this.#init.log.taskQueue.calls()].reverse()) this.#run(this.#add(entry))
+    const { entry: actor, log, services } = this.#init
+    const isHeld = services.taskQueue.isPaused(actor.key) // [pause-holds-stored-work]
+    for (const entry of [...log.taskQueue.calls()].reverse()) {
+      const pending = this.#add(entry)
+      if (!isHeld || entry.isPaused) this.#run(pending)
+      else
+        void services.taskQueue.resumed.then(
+          () => this.#pending.get(entry.id) === pending && this.#run(pending),
+        )
+    }
   }
 
   /** Reruns the call after a pause, unless its caller's retry has finished it by then. */

@@ -21,6 +21,7 @@ export async function deliverLastSends(
   log: ActorLog,
   services: TaskQueueServices,
   waits: Waits,
+  storedUpTo: number,
   signal: AbortSignal,
 ): Promise<void> {
   const { taskQueue } = log
@@ -46,7 +47,17 @@ export async function deliverLastSends(
   }
   const caller = actorCaller(actor, incarnation)
   const deliveredUpTo = crashes ? taskQueue.last : 0
-  const outbox = new Outbox({ services, actor, caller, open, owner: log.owner, commit, deliveredUpTo, waits })
+  const outbox = new Outbox({
+    services,
+    actor,
+    caller,
+    open,
+    owner: log.owner,
+    commit,
+    storedUpTo,
+    deliveredUpTo,
+    waits,
+  })
   signal.addEventListener('abort', () => outbox.stop())
   for (const send of taskQueue.sends()) outbox.add(send)
   await unlessAborted(signal, emptied.promise, () => signal.reason)

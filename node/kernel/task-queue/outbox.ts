@@ -13,7 +13,7 @@
 // - [failed-send-is-dead-letter] An entry that fails for good becomes a dead letter in the record that removes it. The
 //   letter keeps its number, so that number stays open. It may be lower than those of earlier letters, so their
 //   low-water mark is the lowest of all.
-//   Only an entry for a deleted actor leaves no letter, and the run of a job while thousands of letters wait.
+//   The letter of an entry for a deleted actor has no arguments. The run of a job leaves no letter while thousands wait.
 // - [letters-wait-apart] The store refuses the letters about a target that has used up its share. So the letters about each target
 //   have a line of their own, and do not hold up those about others. A withdrawal is in the line of the letter that it removes.
 // - [waiting-letters-go-with-actor] A deletion cannot reach the letters that wait at senders. So before a refused letter is offered
@@ -59,6 +59,7 @@ import {
   nextAttemptAt,
   retryInMs,
   subjectOf,
+  withoutArguments,
   workIn,
 } from './failed-work.ts'
 import {
@@ -82,6 +83,8 @@ interface OutboxInit {
   readonly open: OpenNumbers
   /** The actor that a bug halts. */
   readonly owner: Stoppable | undefined
+  /** The sends up to this number may come from a backup [pause-holds-stored-work]. */
+  readonly storedUpTo: number
   /** A lost owner may have delivered the sends up to this number, so each of them may have crashed its target's host. */
   readonly deliveredUpTo: number
   /** The targets that had not answered when the actor fell asleep. A target leaves the set when it answers. */
@@ -199,6 +202,11 @@ export class Outbox {
     const origin: CallIssuer = entry.origin ?? (isAppOutbox(actor) ? {} : { from: actor })
     const policy = services.target(target, init).info?.retry ?? DEFAULT_RETRY
     let { failures = 0, retryAt, seed } = entry
+    if (n <= this.#init.storedUpTo && services.isPaused(target)) {
+      queue.pausedUntil = 0 // If the actor falls asleep, it is due at the resume.
+      await services.resumed // [pause-holds-stored-work]
+      queue.pausedUntil = undefined
+    }
     for (;;) {
       // Capped, because another owner's clock may have set `retryAt`.
       if (retryAt !== undefined)
@@ -225,17 +233,18 @@ export class Outbox {
       if (this.#init.waits && hasCode(error, 'REENTRANT_CALL') && error.actor === target) pauseMs = undefined
       const every = origin.job ? ([origin.job[1], origin.job[2]] as const) : 0
       retryAt = nextAttemptAt(pauseMs, every, 0, services.clock.wall())
-      const isDropped = isForDeleted(target, error)
+      const isErased = isForDeleted(target, error)
       let change: TaskQueueChange = ['answered', n]
       if (retryAt !== undefined) change = ['threw', n, retryAt, keepsCalls]
-      else if (!isDropped && this.#hasRoomForLetter(entry))
+      else if (isErased) change = this.#stubOf(entry, origin, failures) ?? change
+      else if (this.#hasRoomForLetter(entry))
         change = deadLetterOf(this.#init, { ...entry, seed }, failures, error, answer) // [failed-send-is-dead-letter]
       const report = retryAt === undefined ? this.#reportOf(entry, causeOf(error, target).cause) : []
       await this.#commit(change, ...report) // The failure is durable before the line continues [sends-in-order].
       const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
       const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
       // Detached, so that a listener's error cannot stop the outbox.
-      void Promise.resolve().then(() => services.sendFailed(event, isDropped ? NOT_KEPT : undefined))
+      void Promise.resolve().then(() => services.sendFailed(event, isErased ? NOT_KEPT : undefined))
       if (retryAt === undefined || this.#stopped) return
       const retry = { ...entry, failures, retryAt, seed }
       if (lineOf(actor, retry) !== lineOf(actor, entry)) return this.add(retry)
@@ -245,6 +254,19 @@ export class Outbox {
     // Record the answers soon: until then, the target keeps each result, also in its snapshots [send-open-until-removed].
     if (this.#answered.length >= MAX_UNDER_WAY) this.#commitAnswered()
     else this.#settle.ask()
+  }
+
+  /** The letter of a send to a deleted actor. The actor's own alarms, workflows and half-done calls have ended with it. */
+  #stubOf(entry: SendEntry, origin: CallIssuer, attempts: number): TaskQueueChange | undefined {
+    const { n, target, method, seed } = entry
+    const { from, job, alarm, workflow, call } = origin
+    if ((alarm ?? workflow ?? call) !== undefined || !this.#hasRoomForLetter(entry)) return undefined
+    const cause = `${target} was deleted before this send arrived, so its arguments are not kept. It can only be dropped`
+    return deadLetter(n, {
+      ...withoutArguments({ target, method, attempts }, cause),
+      origin: { from, job },
+      seed,
+    })
   }
 
   /** Resolves with whether `first` is among the dropped letters [waiting-letters-go-with-actor]. */

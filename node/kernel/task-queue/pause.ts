@@ -3,8 +3,9 @@
 //
 // - [paused-mesh-begins-nothing] No alarm, workflow or job of the app begins, and no actor gets an object
 //   only for one of them. No dead letter is retried unasked.
-// - [pause-splits-no-work] Sends, entered calls and prepared transactions go on. Each is the second half of a change, and
-//   without it money would be missing from the sum.
+// - [pause-holds-stored-work] No send to the app's actors is delivered, and no half-done call is finished, if an object has found
+//   it in its log. The original may have done that work since the backup. The sends of new calls go, but never overtake held ones.
+// - [pause-splits-no-transaction] A prepared transaction is resolved, which runs no method.
 // - [pause-forgets-nothing] An actor whose work has waited is due at once, also by the record with which it falls asleep.
 //   So the resume only has to wake those that are overdue, whichever peer has them by then.
 

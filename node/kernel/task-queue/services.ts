@@ -75,6 +75,9 @@ export interface TaskQueueServices extends OldNumbers {
   readonly isDiskFull: () => boolean
   /** The actor's alarms, workflows and runs of jobs wait for a resume [paused-mesh-begins-nothing]. */
   readonly isPaused: (actor: ActorKey) => boolean
+  /** Resolves when the pause has ended. It never begins again. */
+  readonly resumed: Promise<void>
+  readonly endPause: () => void
   readonly sendFailed: (event: SendFailed, follows?: string) => void
   readonly alarmFailed: (event: AlarmFailed) => void
 }

@@ -8,7 +8,6 @@ import {
   type AlarmEntry,
   type CallEntry,
   type CallProgress,
-  type SendEntry,
   sendLine,
   type TaskQueue,
   type TaskQueueChange,
@@ -23,7 +22,7 @@ import type { ActorEntry } from '../type/actor-entry.ts'
 import { isAppOutbox, isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Alarms, afterRun, seedOfRun } from './alarms.ts'
-import { DEAD_LETTERS, hasLetterToSend, JOBS } from './failed-work.ts'
+import { DEAD_LETTERS, hasLetterToSend } from './failed-work.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { TaskQueueServices } from './services.ts'
@@ -102,22 +101,22 @@ export class TaskQueueRunner {
   #numbers: OpenNumbers | undefined
   #outbox: Outbox | undefined
   #alarms: Alarms | undefined
-  /** Defined while work waits for the resume of the mesh: these sends, or work of a companion, which may leave the list empty. */
-  #paused: SendEntry[] | undefined
+  /** Work of a companion waits for the resume of the mesh. */
+  #hasPausedWork = false
   /** The targets that had not answered when the actor fell asleep. */
   #stalled: readonly ActorKey[] | undefined
   #sweptAt = Number.NEGATIVE_INFINITY
   #hasStarted = false
   #stopped = false
   /** The highest task number from before this object started. Only sends up to it are known to be acknowledged. */
-  readonly #lastBeforeStart: number
+  readonly lastBeforeStart: number
 
   constructor(init: TaskQueueDelegate, run: AlarmRun, live: CompanionOwner, deleteActor: () => void) {
     this.#deleteActor = deleteActor
     this.#live = live
     this.#init = init
     this.#run = run
-    this.#lastBeforeStart = init.log.taskQueue.last
+    this.lastBeforeStart = init.log.taskQueue.last
   }
 
   /** Resumes the stored work, which is acknowledged. Sends of onActivate follow once their record is, too [send-after-commit]. */
@@ -125,13 +124,13 @@ export class TaskQueueRunner {
     const { taskQueue, absence } = this.#init.log
     if (absence === 'provisional')
       for (const entry of taskQueue.sends())
-        if (entry.target === DEAD_LETTERS && entry.n <= this.#lastBeforeStart) this.#send(entry)
+        if (entry.target === DEAD_LETTERS && entry.n <= this.lastBeforeStart) this.#neededOutbox.add(entry)
     if (this.#hasStarted || absence !== undefined) return
     this.#hasStarted = true
     const note = this.#stopped ? undefined : this.#services.sleepers.take(this.#init.entry.key)
     this.#stalled = note?.stalled
     if (note) for (const companion of this.#live.companions) companion.inherit?.(note)
-    for (const entry of taskQueue.sends()) if (entry.n <= this.#lastBeforeStart) this.#send(entry)
+    for (const entry of taskQueue.sends()) if (entry.n <= this.lastBeforeStart) this.#neededOutbox.add(entry)
     this.#resume()
     if (note) this.ring()
   }
@@ -182,8 +181,7 @@ export class TaskQueueRunner {
     const { log, info } = this.#init
     // The next object would send at once, by records that are not acknowledged yet [send-open-until-removed].
     if (log.durable < log.sequence) return undefined
-    // A paused mesh would not wake the sender, but its sends have to continue [pause-splits-no-work].
-    if (this.#isPaused || isReserved(info.name)) return undefined
+    if (isReserved(info.name)) return undefined
     const waiting = this.#outbox?.waiting
     return waiting?.sends === log.taskQueue.sendCount ? waiting : undefined
   }
@@ -207,32 +205,17 @@ export class TaskQueueRunner {
 
   /** Work has waited for the resume of the mesh, and has not begun yet [pause-forgets-nothing]. */
   get hasPausedWork(): boolean {
-    return this.#paused !== undefined
+    return this.#hasPausedWork
   }
 
   get #isPaused(): boolean {
     return this.#services.isPaused(this.#init.entry.key)
   }
 
-  /** Marks the actor as due at once, so that the host wakes it when the mesh is resumed. */
-  #waitForResume(...sends: readonly SendEntry[]): void {
-    this.#paused = [...(this.#paused ?? []), ...sends]
-    this.arm()
-  }
-
   #endPause(): void {
-    const sends = this.#paused
-    if (sends === undefined || this.#isPaused) return
-    this.#paused = undefined
-    for (const entry of sends) this.#send(entry)
+    if (!this.#hasPausedWork || this.#isPaused) return
+    this.#hasPausedWork = false
     for (const companion of this.#live.companions) companion.start?.()
-  }
-
-  /** Sends continue in a paused mesh [pause-splits-no-work]. Only a job's scheduled run waits, because that is new work. */
-  #send(entry: SendEntry): void {
-    const isByCalendar = this.#init.entry.key === JOBS && entry.origin?.job && !entry.origin.isRequested
-    if (isByCalendar && this.#isPaused) this.#waitForResume(entry)
-    else this.#neededOutbox.add(entry)
   }
 
   /** No call has created the actor yet, so the tasks of its onActivate have to wait [first-success-creates]. */
@@ -385,7 +368,8 @@ export class TaskQueueRunner {
   mayBeginWork(): boolean {
     if (this.#stopped || !this.#hasStarted) return false
     if (!this.#isPaused) return true
-    this.#waitForResume() // [paused-mesh-begins-nothing]
+    this.#hasPausedWork = true // [paused-mesh-begins-nothing]
+    this.arm() // The actor is due at once, so the host wakes it when the mesh is resumed.
     return false
   }
 
@@ -405,7 +389,7 @@ export class TaskQueueRunner {
     for (const [kind, n] of changes) {
       const entry = kind === 'send' ? this.#init.log.taskQueue.send(n) : undefined
       // Only now does every later owner know the send under this number [send-after-commit].
-      if (entry !== undefined && !this.#stopped) this.#send(entry)
+      if (entry !== undefined && !this.#stopped) this.#neededOutbox.add(entry)
     }
     if (this.lines > lines) this.#init.pending.owner.used?.() // More lines take more memory, so the host weighs the actor again.
   }
@@ -463,9 +447,10 @@ export class TaskQueueRunner {
       open: this.#neededNumbers,
       owner: this.#init.log.owner,
       commit: (changes) => this.#commit(changes),
-      deliveredUpTo: entry.crashes ? this.#lastBeforeStart : 0,
+      storedUpTo: this.lastBeforeStart,
+      deliveredUpTo: entry.crashes ? this.lastBeforeStart : 0,
       stalled: this.#stalled && new Set(this.#stalled),
-      sleptWith: this.#stalled?.length ? this.#lastBeforeStart : 0,
+      sleptWith: this.#stalled?.length ? this.lastBeforeStart : 0,
     })
     return this.#outbox
   }

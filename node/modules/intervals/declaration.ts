@@ -5,6 +5,7 @@ import { MeshError } from '../../api/errors.ts'
 import { optionsOf } from '../../kernel/type/class-options.ts'
 import type { Declaration } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { defaultLimits } from '../../limits/runtime-limits.ts'
 
 /** A day. For a longer interval, an object would hardly live long enough. */
 const MOST_MS = 24 * 3600_000
@@ -26,14 +27,21 @@ export const declaredIntervals: Declaration = (info) => {
   return {}
 }
 
-function checked({ name, type }: TypeInfo): DeclaredIntervals {
+function checked({ name, type, idleMs = defaultLimits.idleMs }: TypeInfo): DeclaredIntervals {
   const { methods = {} } = optionsOf(name, type)
   return Object.entries(methods).flatMap(([method, { everyMs }]) => {
     if (everyMs === undefined) return []
-    if (typeof everyMs === 'number' && everyMs >= 1 && everyMs <= MOST_MS) return [[method, everyMs] as const]
-    throw new MeshError(
-      'BAD_INPUT',
-      `${name}.options.methods.${method}.everyMs is ${inspect(everyMs)}, but must be from 1 to ${MOST_MS} milliseconds`,
-    )
+    const refusal = (reason: string): MeshError =>
+      new MeshError(
+        'BAD_INPUT',
+        `${name}.options.methods.${method}.everyMs is ${inspect(everyMs)}, but ${reason}`,
+      )
+    if (!(typeof everyMs === 'number' && everyMs >= 1 && everyMs <= MOST_MS))
+      throw refusal(`must be from 1 to ${MOST_MS} milliseconds`)
+    if (idleMs > 0 && everyMs > idleMs)
+      throw refusal(
+        `an idle actor falls asleep after ${idleMs} ms (idleMs), so the interval would never run. Use an alarm, which wakes its actor: this.schedule.every(${everyMs}, this.${method}). Or raise idleMs`,
+      )
+    return [[method, everyMs] as const]
   })
 }

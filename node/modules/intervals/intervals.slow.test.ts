@@ -138,6 +138,8 @@ test.each<[ActorOptions, string]>([
   [{ methods: { tick: { everyMs: 50 } } }, 'names tick, which is not a method of Room'],
   [{ methods: { view: { read: true, everyMs: 50 } } }, 'view is a read'],
   [{ methods: { _tick: { transaction: true, everyMs: 50 } } }, '_tick is a transaction'],
+  [{ methods: { _tick: { everyMs: 3600_000 } } }, 'would never run. Use an alarm'],
+  [{ idleMs: 1000, methods: { _tick: { everyMs: 1001 } } }, 'falls asleep after 1000 ms'],
   [{ methods: { _tick: { everyMs: 0 } } }, '_tick.everyMs is 0, but must be from 1'],
   [{ methods: { _tick: 50 as never } }, 'must be an object'],
 ])('%j is refused', async (options, message) => {

@@ -4,10 +4,12 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorHistory, HistoryOptions } from '../../api/history.ts'
 import { checkHost } from '../../driver/rights.ts'
 import { argumentsIn, type Target } from '../../kernel/call/target.ts'
+import type { HostModule } from '../../kernel/host/host-module.ts'
 import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import { type ArchiveInit, Archiver } from './archive/archiver.ts'
 import { Backups } from './backup/backup.ts'
+import { WriteHolds } from './backup/write-holds.ts'
 import { HistoryReader, type RecordedState } from './history/history-reader.ts'
 import { type ArchivedJournals, JournalCopies } from './history/journal-copies.ts'
 import { PastLogs } from './history/past-logs.ts'
@@ -26,6 +28,7 @@ export class Past implements Module {
   readonly backups: Backups
   readonly provides = { history: this.#historyOf.bind(this) }
   readonly #kernel: Kernel
+  readonly #holds: WriteHolds
 
   constructor(kernel: Kernel, { archive, archivedJournals = () => this.archiver.journals() }: PastOptions) {
     const { mesh, store, clock, reader, hosting } = kernel.parts
@@ -38,6 +41,7 @@ export class Past implements Module {
     })
     this.#kernel = kernel
     this.parts = { ...kernel.parts, pastLogs, journalCopies, history }
+    this.#holds = new WriteHolds(this.parts)
     this.archiver = new Archiver(this.parts, archive)
     this.backups = new Backups({
       ...this.parts,
@@ -68,6 +72,10 @@ export class Past implements Module {
     checkOpen()
     checkHost(mesh, 'reading a history')
     return history.list(await this.#kernel.directory.entryOf(target.key), options)
+  }
+
+  host(): HostModule {
+    return { whyWriteWaits: this.#holds.whyWriteWaits }
   }
 
   registryChanged(): void {

@@ -10,7 +10,7 @@
 // moments [result-counts-once].
 //
 // - [restored-job-waits] While a restored mesh is paused, a job from its backup gives out no input, because `work` may have effects
-//   outside [paused-mesh-begins-nothing]. Only its stored assignments end [pause-splits-no-work]. A job that begins during the
+//   outside [paused-mesh-begins-nothing]. Its stored assignments wait like other sends. A job that begins during the
 //   pause runs like any call, or a `map` on a staging copy would hang.
 
 import { setMaxListeners } from 'node:events'

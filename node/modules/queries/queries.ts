@@ -3,7 +3,7 @@
 import { MemoryTable, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import type { Change, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../../api/indexes.ts'
+import type { Changes, ChangesOptions, IndexOf, QueryOptions, StatesOf } from '../../api/indexes.ts'
 import { outside } from '../../api/running-call.ts'
 import { Elsewhere } from '../../kernel/activation/shared/elsewhere.ts'
 import type { ChangeGuard } from '../../kernel/activation/shared/guards.ts'
@@ -117,7 +117,7 @@ export class Queries implements Module {
   }
 
   /** Throws BAD_INPUT. */
-  changes(given: string | ActorClass, options: ChangesOptions = {}): AsyncIterable<Change> {
+  changes(given: string | ActorClass, options: ChangesOptions = {}): Changes {
     return changesOf(this.#parts, this.#followed(given), options)
   }
 
@@ -171,7 +171,7 @@ export class Queries implements Module {
   }
 
   /** One pass over the states of a built-in type, which {@link changes} refuses. */
-  builtInStates(info: TypeInfo): AsyncIterable<Change> {
+  builtInStates(info: TypeInfo): Changes {
     return changesOf(this.#parts, { type: info.name, info, isUntyped: false }, { follow: false })
   }
 

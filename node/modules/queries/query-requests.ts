@@ -425,6 +425,8 @@ export interface ClaimRequest {
   readonly name: string
   /** The index function fails for the actor's present state, so the change is a repair. */
   readonly isRepair: boolean
+  /** See `Claimant.isConversion`. */
+  readonly isConversion?: boolean | undefined
   /** Sortable keys, for which the asker has noted its intent. */
   readonly keys: readonly string[]
   /** The definition of the index that has made `keys`. */
@@ -452,6 +454,7 @@ export const CLAIM = requestType(
     index: name,
     name: text(),
     isRepair: flag,
+    isConversion: optional(flag),
     keys: list(bound, MOST_ROWS),
     definition: name,
     promised: optional(ballot),

@@ -2,6 +2,7 @@
 
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
+import type { ExportEnd } from '../../modules/past/backup/export.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { parseAround } from './json-bytes.ts'
 import type { AnswerOf, ControlRoute, RequestOf } from './routes.ts'
@@ -38,6 +39,9 @@ const WAIT_MS: Partial<Record<ControlRoute, number>> = {
   'POST /v1/backup': COPY_MS,
   'POST /v1/restore-actors': COPY_MS,
 }
+
+/** The line of an actor begins so, and is too large to parse. */
+const NAME_FIRST = Buffer.from('{"name":')
 
 interface ExportedActor {
   readonly line: Buffer
@@ -88,13 +92,22 @@ export class ControlClient {
     ) as Promise<ExportedActor>
   }
 
-  /** Like {@link follow}. */
-  exportType(
-    body: RequestOf<'POST /v1/changes'>,
+  /** Like {@link follow}. Without `follow`, the lines are of one moment, and it resolves with their end. */
+  async exportType(
+    { follow, ...body }: RequestOf<'POST /v1/changes'>,
     onLine: (line: Buffer) => unknown,
     signal: AbortSignal,
-  ): Promise<void> {
-    return this.#follow('POST /v1/changes', body, onLine, signal, (line) => parseAround(line, 'change'))
+  ): Promise<ExportEnd | undefined> {
+    const parse = (line: Buffer) => parseAround(line, 'change')
+    let end: ExportEnd | undefined
+    const hear = (line: Buffer): unknown => {
+      if (line.subarray(0, NAME_FIRST.length).equals(NAME_FIRST)) return onLine(line)
+      end = JSON.parse(line.toString())
+      return undefined
+    }
+    if (follow) await this.#follow('POST /v1/changes', { ...body, follow }, onLine, signal, parse)
+    else await this.#follow('POST /v1/states', body, hear, signal, parse)
+    return end
   }
 
   import({ lines, ...how }: RequestOf<'POST /v1/import'>): Promise<AnswerOf<'POST /v1/import'>> {

@@ -1,7 +1,9 @@
 // The routes of `mesh export` and `mesh import`. Their lines have states of any size, so no text ever has a whole line.
 
 import { flag, list, optional, text, where } from '../../../checkpoint/shapes.ts'
+import type { Change } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
+import type { ExportEnd, ExportSince } from '../../modules/past/backup/export.ts'
 import { isList, itemsIn, parseAround } from './json-bytes.ts'
 import { fromLine, toLine } from './lines.ts'
 import { route, routeInPieces, stream } from './serve.ts'
@@ -16,15 +18,38 @@ function parseImport(json: Buffer): unknown {
   return { ...body, lines: Buffer.isBuffer(lines) && isList(lines) ? itemsIn(lines) : undefined }
 }
 
-export const lineRoutes = (node: Pick<MeshNode, 'admin' | 'changes'>) => ({
+export type ExportOf = (type: string, since?: ExportSince) => AsyncIterable<Change | ExportEnd>
+
+const lineOf = (change: Change): object => ({ ...toLine(change), cursor: change.cursor })
+
+export const lineRoutes = (node: Pick<MeshNode, 'admin' | 'changes'>, exportOf: ExportOf) => ({
   'POST /v1/export': routeInPieces({ type: filled, name: filled }, async ({ type, name }) => {
     const found = await node.admin.actors.state(type, name)
-    return taggedPieces({ line: toLine({ ...found, name }), notes: found.notes })
+    return taggedPieces({
+      line: toLine({ ...found, name }),
+      notes: [
+        ...found.notes,
+        ...(found.taskQueue.length > 0 ? [`left behind: ${found.taskQueue.join('; ')}`] : []),
+      ],
+    })
   }),
   'POST /v1/changes': stream(
     { type: text(), after: optional(text()), follow: flag },
     ({ type, ...options }, signal) => node.changes(type, { ...options, signal }),
-    (change) => ({ ...toLine(change), cursor: change.cursor }),
+    lineOf,
+    taggedPieces,
+  ),
+  /** The states as of one moment, and then an {@link ExportEnd}. */
+  'POST /v1/states': stream(
+    { type: text(), after: optional(text()) },
+    ({ type, after }, signal) =>
+      exportOf(
+        type,
+        after === undefined
+          ? undefined
+          : { after, names: node.changes(type, { after, follow: false, signal }) },
+      ),
+    (item) => ('leftBehind' in item ? item : lineOf(item)),
     taggedPieces,
   ),
   /** Answers for each line whether it has changed anything, or with its error. No name may come twice. */

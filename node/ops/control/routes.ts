@@ -35,7 +35,7 @@ import {
 import { callRoutes } from './call-routes.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
-import { lineRoutes } from './line-routes.ts'
+import { type ExportOf, lineRoutes } from './line-routes.ts'
 import { poolRoutes } from './pool-routes.ts'
 import { toReadable } from './readable.ts'
 import { type AnswerFrom, type RouteHandler, readOrRefuse, route, type SentTo, stream } from './serve.ts'
@@ -77,11 +77,16 @@ const restores = new Map<string, RestoreProgress>()
  * Results, states and values are readable JSON (readable.ts). Paths are absolute, and on the node's machine. `actors`: the file
  * with the node's actors, if there is one. `rowsIn` serves `mesh check`.
  */
-export const controlRoutes = (node: ControlledNode, actors: string | undefined, rowsIn: RowsIn) => ({
+export const controlRoutes = (
+  node: ControlledNode,
+  actors: string | undefined,
+  rowsIn: RowsIn,
+  exportOf: ExportOf,
+) => ({
   ...operationRoutes(node),
   ...callRoutes(node),
   ...poolRoutes(node),
-  ...lineRoutes(node),
+  ...lineRoutes(node, exportOf),
 
   'POST /v1/actors': route(
     { type: optional(filled), prefix: someText, after: optional(filled), limit: optional(positive) },
@@ -183,6 +188,7 @@ export const controlRoutes = (node: ControlledNode, actors: string | undefined, 
       key: optional(filled),
       deleteCreated: optional(flag),
       dryRun: optional(flag),
+      force: optional(flag),
     },
     ({ id, type, source, key, ...options }) =>
       node.admin.actors

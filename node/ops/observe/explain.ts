@@ -64,7 +64,8 @@ const MOST_NAMED = 5
 /** A replica that lacks less is only a few blocks behind. */
 const NOTABLE_BYTES = 1_000_000
 /** Continues "the mesh". */
-export const PAUSED = 'is paused since its restore, so its alarms, jobs and workflows wait'
+export const PAUSED =
+  'is paused since its restore, so its alarms, jobs, workflows, stored sends and half-done calls wait'
 const RETRY_OR_DROP =
   'Correct the cause of a dead letter. Then "mesh dead-letters retry <id>" runs it again; "mesh dead-letters drop <id>" deletes it.'
 

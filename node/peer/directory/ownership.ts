@@ -25,6 +25,7 @@ const OWN_NAMES = [
   'rows',
   'retained',
   'page-parts',
+  'page-receipts',
   'identity.key',
   'mesh.secret',
   'control.sock',

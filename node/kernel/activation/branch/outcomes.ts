@@ -24,6 +24,7 @@ import { type Answer, type CallFrame, errorAnswer } from '../../messages/frames.
 import { type CommitVote, NO, step, type TransactionStep, YES } from '../../messages/transaction-frames.ts'
 import { newestOf, restore } from '../../storage/read/restore.ts'
 import { OUTCOME_MS } from '../../transaction/limits.ts'
+import { withLink } from '../../transaction/links.ts'
 import { MOVING } from '../calls/pending-calls.ts'
 import { absenceOf } from '../log/absent.ts'
 import type { ActivationLog } from '../log/activation-log.ts'
@@ -165,7 +166,7 @@ export class Outcomes {
     const isCommitted = stamp !== undefined
     const { branch } = this.#owner
     const log = this.#owner.log.existing
-    const { patches, tasks, method } = must(log.taskQueue.prepared, 'the prepared change')
+    const { patches, tasks, method, primary } = must(log.taskQueue.prepared, 'the prepared change')
     const [{ observers }, { key }] = [this.#services, this.#owner.log.entry]
     if (isCommitted)
       for (const observer of observers.ofCommits) observer.committing(key, stamp, branch && log)
@@ -173,7 +174,8 @@ export class Outcomes {
     else if (!isCommitted) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
     else {
       if (log.absence === 'provisional') log.create()
-      log.commit(patches, undefined, [['resolved'], ...tasks], false, `#transaction ${method}`)
+      const label = withLink(`#transaction ${method}`, primary, this.#services.mesh.registry?.version)
+      log.commit(patches, undefined, [['resolved'], ...tasks], false, label)
       observers.tell(key, 'hostingChanged') // The transaction may have created the actor.
       observers.tell(key, 'invalidated')
     }

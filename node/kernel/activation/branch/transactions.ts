@@ -172,16 +172,17 @@ export class Transactions {
     const stamp = services.mesh.stamps.read()
     const { ofCommits } = services.observers
     if (own.writes > 0) for (const observer of ofCommits) observer.committing(entry.key, stamp, log)
+    const writers = voting.writers.map(({ actor }) => actor)
+    const part = { method, writers: own.writes > 0 && writers.length > 0 ? [entry.key, ...writers] : writers }
     if (isLocal) {
-      await commitLocally(branch, local, stamp, () => execution.concludeTied(call, outcome, tasks, method))
+      await commitLocally(branch, local, stamp, () => execution.concludeTied(call, outcome, tasks, part))
       return undefined
     }
-    const writers = voting.writers.map(({ actor }) => actor)
     const decision: TaskQueueChange[] =
       writers.length === 0 ? [] : [['decided', log.sequence + 1, branch.name, writers, stamp]]
     if (log.taskQueue.prepared) decision.push(['resolved'])
     // The call's own record is the decision, so a repeat finds all of the transaction or nothing [decision-is-one-record].
-    execution.conclude(call, outcome, [...decision, ...tasks], method)
+    execution.conclude(call, outcome, [...decision, ...tasks], part)
     if (moves !== undefined) {
       const durable = log.whenDurable(log.sequence)
       for (const observer of ofCommits) observer.deciding(durable)

@@ -109,6 +109,8 @@ export class Activation {
   #servedFrom: number | undefined
   /** The actor has work that waits for the mesh to be resumed, and needs an object then [pause-forgets-nothing]. */
   #hasPausedWork = false
+  /** The last task number that the latest object has found in the log. Without an object, all tasks were there. */
+  #storedUpTo = Number.POSITIVE_INFINITY
   /** The admin call that goes before all other queued calls. Stale once that call has left the mailbox. */
   #urgent: PendingCall | undefined
   /** The answer for running calls if the object is killed. */
@@ -246,6 +248,11 @@ export class Activation {
     for (const read of event === 'kill' ? this.pending.all() : [])
       if (read.begun && !read.hasReturned) this.pending.answer(read, this.#killed)
     this.#send(event)
+  }
+
+  /** See `Converter.isClaiming`. */
+  get isClaiming(): boolean {
+    return this.#converter.isClaiming
   }
 
   /** Starts the actor without a call. Resolves once the actor serves, or is known not to start. */
@@ -536,12 +543,11 @@ export class Activation {
     const { living } = this.log
     if (living === undefined) return
     const isPaused = this.#init.services.taskQueue.isPaused(this.entry.key)
-    const { sendCount, callCount, prepared } = living.taskQueue
-    const isHalfDone = sendCount + callCount > 0 || prepared !== undefined // [pause-splits-no-work]
-    if (isPaused && living.wakeAt === 0 && isHalfDone) this.#send('due')
+    const isPrepared = living.taskQueue.prepared !== undefined // [pause-splits-no-transaction]
+    if (isPaused && living.wakeAt === 0 && isPrepared) this.#send('due')
     if (living.wakeAt !== undefined) return
     // The actor was awake at its last owner, and may have work to do.
-    this.#hasPausedWork = !isHalfDone && isPaused
+    this.#hasPausedWork = !isPrepared && isPaused
     if (!this.#hasPausedWork) this.#send('due')
   }
 
@@ -566,6 +572,7 @@ export class Activation {
     const live = this.#activator.take()
     this.#live = live
     this.#servedFrom = live.log.sequence
+    this.#storedUpTo = live.taskQueue.lastBeforeStart
     live.log.wakeAt = undefined
     live.serve()
     this.#init.services.observers.tell(this.entry.key, 'invalidated') // A migration may have changed the state.
@@ -634,7 +641,14 @@ export class Activation {
     signal.throwIfAborted()
     failEnteredCalls(entry.key, log.existing, services.clock.wall())
     this.pending.hook = services.waits(entry.key)
-    await deliverLastSends(entry, log.existing, services.taskQueue, this.pending.hook, signal)
+    await deliverLastSends(
+      entry,
+      log.existing,
+      services.taskQueue,
+      this.pending.hook,
+      this.#storedUpTo,
+      signal,
+    )
     // Keep the dead letters of sends that failed to create the actor: they were never its data.
     if (log.existing.absence !== 'discarding') await services.taskQueue.eraseLetters(entry.key, signal)
     await log.writeTombstone(signal)

@@ -7,6 +7,7 @@
 // - [converted-once] Nobody sees a converted state before it is in the log. A conversion that another change has overtaken
 //   is discarded.
 // - [unfit-state-stays] A state that cannot be converted stays as it is, and gets a notice. Only its own actor waits.
+// - [conversion-claims-values] A conversion claims its unique values like any change. If another actor has one, the state is unfit.
 // - [skipped-state-returns] A feed passes over such a state, and only a change would bring it again. But after a rollback, it
 //   may fit without one. So it is marked, and removing that mark is a change.
 // - [sleeps-downgraded] While a type is being downgraded, its actors still run in the newer version. Each is converted
@@ -19,6 +20,7 @@ import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../../mesh/registry/migrations.ts'
 import { MOST_LOST } from '../../../../mesh/registry/poison-checks.ts'
+import { hasCode } from '../../../api/errors.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { runAppCode, startOf } from '../../call/app-code.ts'
 import { additions, type FieldValues } from '../../draft/new-fields.ts'
@@ -35,6 +37,8 @@ import { quarantinedState } from '../../execute/shapes.ts'
 import { isA } from '../../messages/thrown.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
 import { quarantineReason, START } from '../poison/poison-checks.ts'
+import { claimsFor, takeClaims } from '../run/guarded-changes.ts'
+import type { EndClaim, KeyClaim } from '../shared/guards.ts'
 import type { HostServices } from '../shared/services.ts'
 import { TakenBack } from '../shared/shard-reports.ts'
 import type { ActivationLog, ActivationParts } from './activation-log.ts'
@@ -57,6 +61,7 @@ export class Converter {
   /** The last record that has converted the state. */
   #stored: readonly [ActorLog, sequence: number] | undefined
   #sleeping: AbortController | undefined
+  #claims = 0
 
   /** `resolved` resolves when the log has no prepared transaction. */
   constructor({ info, services, log }: ActivationParts, resolved: () => Promise<void>) {
@@ -101,8 +106,46 @@ export class Converter {
     // The registry learns the version first. Otherwise the shard could get an owner that cannot read its newest record
     // [owner-can-read-state].
     await reports.announce(entry, info.version, signal)
-    if (next !== log) this.#store(log, next)
+    if (next === log) return log
+    const claiming = this.#claim(log, next, () => !signal.aborted)
+    const endClaim = claiming && (await claiming)
+    try {
+      signal.throwIfAborted()
+      this.#store(log, next)
+    } finally {
+      endClaim?.(log)
+    }
     return log
+  }
+
+  /** A conversion waits for an index, which therefore must not wait for that conversion. */
+  get isClaiming(): boolean {
+    return this.#claims > 0
+  }
+
+  /** Undefined if there is nothing to claim. Rejects with UnfitState [conversion-claims-values]. */
+  #claim(log: ActorLog, next: StateAndInit, isWanted: () => boolean): Promise<EndClaim> | undefined {
+    if (log.absence !== undefined || (next.state === log.state && next.version === log.version))
+      return undefined
+    const actor = { entry: this.#log.entry, info: this.#info, services: this.#services }
+    const before = next.version === log.version ? log.state : 'unreadable'
+    let claims: readonly KeyClaim[] = []
+    try {
+      claims = claimsFor(actor, startOf(actor.entry.key), { before, after: next.state, isOfHook: true })
+    } catch (error) {
+      if (!hasCode(error, 'BAD_INPUT')) throw error // An index function fails, which that index shows.
+    }
+    const claiming = takeClaims(claims, { isWanted, isPatient: true, isConversion: true })
+    if (claiming === undefined) return undefined
+    this.#claims++
+    return claiming
+      .catch((error: unknown) => {
+        if (!hasCode(error, 'TAKEN')) throw error
+        throw new UnfitState(
+          `its converted state would have a value that another ${this.#info.name} has in the unique index ${error.index}. Change or delete that other actor, or repair this state with "mesh export" and "mesh import --replace"`,
+        )
+      })
+      .finally(() => this.#claims--)
   }
 
   /** Converts the state without starting the actor: no hook runs, and nothing becomes due. Rejects after {@link abort}. */
@@ -170,9 +213,20 @@ export class Converter {
         throw error
       }
       if (isOvertaken()) continue
-      const { wakeAt } = log
-      this.#store(log, next)
-      log.wakeAt = wakeAt // Keep the wake time, or falling asleep would need a second record.
+      let endClaim: EndClaim | undefined
+      try {
+        const claiming = this.#claim(log, next, () => !isOvertaken())
+        endClaim = claiming && (await claiming)
+        if (isOvertaken() || log.taskQueue.prepared) continue
+        const { wakeAt } = log
+        this.#store(log, next)
+        log.wakeAt = wakeAt // Keep the wake time, or falling asleep would need a second record.
+      } catch (error) {
+        if (hasCode(error, 'MESH_UNAVAILABLE') && isOvertaken()) continue
+        return this.#unfit(error)
+      } finally {
+        endClaim?.(log)
+      }
       return this.#fit('converted')
     }
   }

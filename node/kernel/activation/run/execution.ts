@@ -27,6 +27,7 @@ import {
   nextMethodOf,
   type PreparedEntry,
 } from '../../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../../mesh/ids.ts'
 import { InvariantError, invariant } from '../../../../mesh/invariant.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../call/long-calls.ts'
@@ -38,6 +39,7 @@ import { isA } from '../../messages/thrown.ts'
 import { isWanted } from '../../task-queue/alarms.ts'
 import { checkOrder, isApplied } from '../../task-queue/failed-work.ts'
 import { hasTimedOut } from '../../task-queue/finisher.ts'
+import { withLink } from '../../transaction/links.ts'
 import { CREATE, isForRuntime } from '../../type/reserved.ts'
 import { argumentsFor, needsConversion } from '../../type/stored-work.ts'
 import { rememberedBytes } from '../answers/answered-calls.ts'
@@ -93,6 +95,13 @@ export interface ExecutionInit extends RunnerParts, ThrowParts {
   /** Starts a read again, as if it had just arrived. */
   readonly readAgain: (call: IncomingCall) => void
   readonly spoiled: () => void
+}
+
+/** What the record of a transaction's primary says of that transaction. */
+interface PrimaryPart {
+  readonly method: string
+  /** All actors that it changes. Empty if that is only the primary. */
+  readonly writers: readonly ActorKey[]
 }
 
 export class Execution {
@@ -209,24 +218,38 @@ export class Execution {
   }
 
   /** Records and answers the root call of a transaction, as if an ordinary method had ended with `outcome`. */
-  conclude(call: ResumableCall, outcome: MethodOutcome, changes: Changes = [], method = ''): void {
+  conclude(call: ResumableCall, outcome: MethodOutcome, changes: Changes = [], part?: PrimaryPart): void {
     const { log, gate, isOver } = this.#init
     if (isOver()) return
     if ('result' in outcome && isRead(this.#init, call))
       this.#endings.answer(call, { kind: 'result', result: outcome.result }, gate.whenConfirmed())
-    else this.#hasWritten(call, log.sequence, outcome, changes, call.frame.system && `#transaction ${method}`)
+    else this.#hasWritten(call, log.sequence, outcome, changes, part && this.#labelOfPrimary(call, part))
   }
 
   /** Like {@link conclude}, but makes a record even without a change, because a repeat must not change the other actors again. */
-  concludeTied(call: ResumableCall, outcome: MethodSuccess, changes: Changes, method: string): void {
-    this.#endings.commit(call, outcome, changes, call.frame.system && `#transaction ${method}`)
+  concludeTied(call: ResumableCall, outcome: MethodSuccess, changes: Changes, part: PrimaryPart): void {
+    this.#endings.commit(call, outcome, changes, this.#labelOfPrimary(call, part))
+  }
+
+  #labelOfPrimary(call: ResumableCall, { method, writers }: PrimaryPart): string {
+    const label = call.frame.system ? `#transaction ${method}` : sourceOf(call).label + call.frame.method
+    return withLink(label, writers, this.#init.services.mesh.registry?.version)
   }
 
   /** Applies a participant's part of a transaction, and resolves its prepared entry if it has one. */
-  recordPart({ patches, tasks, method }: Pick<PreparedEntry, 'patches' | 'tasks' | 'method'>): void {
+  recordPart({
+    patches,
+    tasks,
+    method,
+    primary,
+  }: Pick<PreparedEntry, 'patches' | 'tasks' | 'method' | 'primary'>): void {
     const changes: Changes = this.#init.log.taskQueue.prepared ? [['resolved'], ...tasks] : tasks
     this.createIfProvisional()
-    this.recordOwn(patches, changes, `#transaction ${method}`)
+    this.recordOwn(
+      patches,
+      changes,
+      withLink(`#transaction ${method}`, primary, this.#init.services.mesh.registry?.version),
+    )
     this.#init.executor.notify(false)
   }
 

@@ -56,6 +56,8 @@ export interface Claimant {
   readonly isWanted: () => boolean
   /** True if no caller could try again. The claim then waits even for obstacles that may last long. */
   readonly isPatient: boolean
+  /** The change converts a state for a new class. It waits for no index that is not ready, because that may wait for the conversion. */
+  readonly isConversion?: boolean
   /** Called if only the shard's next owner can make the claim. The move must not wait for it. */
   readonly awaitMove?: () => void
   /** The other actors, by name, whose keys the same transaction or restore changes. Their present keys are no obstacle. */

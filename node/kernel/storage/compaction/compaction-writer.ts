@@ -128,7 +128,7 @@ async function restateSleeper(
     lastBlockOf(written),
   ] as const
   const read = await deltasAfter(parts, { actor, incarnation }, written, kept)
-  if (!read?.tags?.wakeAt) return undefined // It may have sends, so load it [pause-splits-no-work].
+  if (!read?.tags?.wakeAt) return undefined // It may have a prepared transaction, so load it [pause-splits-no-transaction].
   const { tally: _, changedAt = place, ...tags } = read.tags
   const life = { incarnation, epoch: shard.epoch, sequence: written.sequence + 1 }
   const head = { actor, ...life, kind: 'delta' } as const

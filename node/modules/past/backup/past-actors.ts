@@ -29,6 +29,11 @@ const AT_ONCE = 8
 /** How many frames of a stored log one read fetches, or how many blocks of a live journal. That is a few megabytes. */
 const READ_UNITS = 32
 
+/** A batch of actors has about `bytes` of records. The sizes of the actors are not known before, so the first batch is small. */
+const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
+/** An actor in this many blocks may fill a batch by itself, so it ends its batch. Otherwise many huge states could meet in one. */
+const MANY_BLOCKS = 64
+
 export type PastJournalCopy = Pick<ReadableJournal, 'names' | 'read'> & Partial<Pick<StoredLog, 'frames'>>
 /** Finds a copy of the journal with all blocks of the moment. Rejects if there is none [missing-log-is-no-absence]. */
 export type FindCopy = (journal: JournalEntry) => Promise<PastJournalCopy>
@@ -115,6 +120,23 @@ export async function* namesIn(
         found.set(actor, (found.get(actor) ?? new Map()).set(journal, blocks))
     yield* [...found].sort(([a], [b]) => compareIds(a, b))
   }
+}
+
+/** Groups actors into batches that fit into memory. `bytesRead` is the size of all records that their reader has read so far. */
+export async function* inBatches(
+  all: AsyncIterable<ActorBlocks>,
+  bytesRead: () => number,
+): AsyncGenerator<readonly ActorBlocks[]> {
+  let [named, size] = [[] as ActorBlocks[], BATCH.first]
+  for await (const each of all) {
+    const mayBeLarge = each[1].values().reduce((sum, { length }) => sum + length, 0) >= MANY_BLOCKS
+    if (named.push(each) < size && !mayBeLarge) continue
+    const before = bytesRead()
+    yield named
+    const fitting = Math.ceil((named.length * BATCH.bytes) / (bytesRead() - before + 1))
+    ;[named, size] = [[], Math.min(fitting, 4 * size, BATCH.most)]
+  }
+  yield named
 }
 
 const spanOf = (actor: ActorKey): NameSpan => ({ from: actor, to: `${actor}\0` })

@@ -49,16 +49,15 @@ import { KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.
 import { closedByRestore } from '../../connections/connection-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
+import type { HistorySpan } from '../history/history-reader.ts'
 import type { PastParts } from '../parts.ts'
 import type { PastActor } from './backed-up-actors.ts'
-import { type ActorBlocks, namesIn, type PastActorLookup, PastActors } from './past-actors.ts'
+import { type ActorBlocks, inBatches, namesIn, type PastActorLookup, PastActors } from './past-actors.ts'
 import { PastSources, type RestoreSource, wholeMomentIn } from './past-sources.ts'
 import { scheduledWorkOf } from './scheduled-work.ts'
+import { SplitTransactions } from './split-transactions.ts'
+import { holdWrites, isWithin } from './write-holds.ts'
 
-/** A batch of actors has about `bytes` of records. The sizes of the actors are not known before, so the first batch is small. */
-const BATCH = { first: 16, most: 4096, bytes: 16 * 1024 * 1024 }
-/** An actor in this many blocks may fill a batch by itself, so it ends its batch. Otherwise many huge states could meet in one. */
-const MANY_BLOCKS = 64
 /** A plan up to this size stays in memory. For a larger plan, the moments are compared a second time during the writes. */
 const PLAN_BYTES = 32 * 1024 * 1024
 /** The memory of a `RestoreStep` without its state, roughly. */
@@ -70,6 +69,7 @@ const MOST_UNANSWERED = 2 * AT_ONCE
 /** The most actors in one swap. Limited, because each admin call of a swap names all of them. */
 const MOST_PARTNERS = 1000
 const NAMES_REPORTED = 100
+const NAMES_IN_ERROR = 10
 const EXAMPLES = { actors: 3, fields: 3, length: 70 }
 
 const OPTIONS: Record<keyof RestoreActorsOptions, OptionRule | true> = {
@@ -84,6 +84,7 @@ const OPTIONS: Record<keyof RestoreActorsOptions, OptionRule | true> = {
   source: true,
   deleteCreated: FLAG,
   dryRun: FLAG,
+  force: FLAG,
   onProgress: FUNCTION,
 }
 
@@ -131,8 +132,9 @@ export async function restoreActors(
       'each actor numbers its own records: with `record`, give the `name` of one actor',
     )
   const sources = new PastSources(parts, parts.openArchive)
+  const endHold = options.dryRun ? async () => {} : await holdWrites(parts, span)
   const restore = (past: RestoreSource, present: PastActors): Promise<RestoredActors> =>
-    new Restore({ parts, type, span, options, past, present }).run()
+    new Restore({ parts, type, span, options, past, present, endHold }).run()
   try {
     if (record !== undefined)
       return await restore(
@@ -151,6 +153,8 @@ export async function restoreActors(
     })
   } catch (error) {
     throw userErrorOf(type, 'restored', error)
+  } finally {
+    await endHold()
   }
 }
 
@@ -200,6 +204,7 @@ interface RestoreInit {
   readonly options: RestoreActorsOptions
   readonly past: RestoreSource
   readonly present: PastActors
+  readonly endHold: () => Promise<void>
 }
 
 class Restore {
@@ -212,11 +217,17 @@ class Restore {
     failed: new NameCounter<RestoreFailure>(),
     sentAgain: new NameCounter<SendBetween>(),
     stillUnderWay: new NameCounter<SendBetween>(),
+    splitFrom: new NameCounter(),
+    unchecked: new NameCounter(),
   }
   readonly #progress = { compared: 0, toWrite: 0, written: 0 }
   readonly #examples = new Map<string, readonly RestoredField[]>()
   readonly #sends: (SendEntry & SendBetween)[] = []
   readonly #failed = new Set<string>()
+  /** The actors of the range that keep their present states. */
+  readonly #staying = new Set<ActorKey>()
+  /** Undefined if its findings would change nothing. */
+  readonly #transactions: SplitTransactions | undefined
   #firstError: unknown
   /** The writes that were refused because another actor holds one of their unique values. */
   #conflicts = new Map<RestoreWrite, MeshError<'TAKEN'>>()
@@ -227,6 +238,11 @@ class Restore {
   constructor(init: RestoreInit) {
     this.#init = init
     this.#version = versionOfHosts(init)
+    const { parts, options, past, present } = init
+    // A transaction of the same millisecond may have followed the record.
+    const after = options.record === undefined ? past.moment.at : past.moment.at - 1
+    if (options.dryRun || !options.force)
+      this.#transactions = new SplitTransactions(parts.history, present, after)
   }
 
   async run(): Promise<RestoredActors> {
@@ -234,6 +250,7 @@ class Restore {
     const [at, undoAt] = [past.moment.at, present.moment.at]
     // Read all that the restore needs before its first change, so that a missing log changes nothing.
     const plan = await this.#compareAll()
+    await this.#checkTransactions()
     if (!options.dryRun)
       await this.#carryOut(plan).catch((cause: unknown) => {
         throw new MeshError(
@@ -259,8 +276,10 @@ class Restore {
     let bytes = 0
     for await (const batch of this.#batches()) {
       await this.#findSends(batch)
+      await this.#transactions?.add(batch.steps.flatMap((step) => this.#undoneBy(step, batch)))
       for (const step of batch.steps) {
         if (dryRun || !this.#isWrite(step)) this.#count(step)
+        if (!this.#isWrite(step) && step.kind !== 'unchanged') this.#staying.add(this.#target(step.name).key)
         if (!this.#isWrite(step)) continue
         this.#progress.toWrite++
         bytes += STEP_BYTES + ('sent' in step ? step.sent.state.length : 0)
@@ -275,19 +294,9 @@ class Restore {
   async *#batches(): AsyncGenerator<RestoreBatch> {
     const { type, span, options, past, present } = this.#init
     const one = options.name === undefined ? undefined : this.#target(options.name).key
-    let [named, size] = [[] as ActorBlocks[], BATCH.first]
-    for await (const each of namesIn(
-      [...past.journalsOf(type, one), ...present.journalsOf(type, one)],
-      span,
-    )) {
-      const mayBeLarge = each[1].values().reduce((sum, { length }) => sum + length, 0) >= MANY_BLOCKS
-      if (named.push(each) < size && !mayBeLarge) continue
-      const before = past.bytes + present.bytes
+    const names = namesIn([...past.journalsOf(type, one), ...present.journalsOf(type, one)], span)
+    for await (const named of inBatches(names, () => past.bytes + present.bytes))
       yield await this.#batchOf(named)
-      const fitting = Math.ceil((named.length * BATCH.bytes) / (past.bytes + present.bytes - before + 1))
-      ;[named, size] = [[], Math.min(fitting, 4 * size, BATCH.most)]
-    }
-    yield await this.#batchOf(named)
   }
 
   async #batchOf(named: readonly ActorBlocks[]): Promise<RestoreBatch> {
@@ -349,6 +358,48 @@ class Restore {
     return info?.version === this.#version
       ? currentOf({ entry: then.entry, info, services: parts }, then)
       : then
+  }
+
+  /** The records that the step takes back. After a deletion, they can be those of two incarnations. */
+  #undoneBy(step: RestoreStep, batch: RestoreBatch): readonly Omit<HistorySpan, 'afterTime'>[] {
+    if (!this.#isWrite(step)) return []
+    const { key } = this.#target(step.name)
+    const [then, now] = [batch.past.get(key), batch.present.get(key)].map((each) =>
+      each instanceof Error ? undefined : each,
+    )
+    const { past, present } = this.#init
+    // Another mesh has numbered its records for itself.
+    const isOwnPast =
+      (past.moment.registry?.meshId ?? present.moment.registry.meshId) === present.moment.registry.meshId
+    const afterRecord = isOwnPast ? then?.sequence : undefined
+    if (now !== undefined && now.entry.incarnation === then?.entry.incarnation)
+      return [{ entry: now.entry, upTo: now.sequence, afterRecord }]
+    return [
+      ...(now ? [{ entry: now.entry, upTo: now.sequence }] : []),
+      ...(isOwnPast && exists(then) ? [{ entry: then.entry, upTo: undefined, afterRecord }] : []),
+    ]
+  }
+
+  /** Throws BAD_INPUT, unless this is a dry run [no-half-transaction]. */
+  async #checkTransactions(): Promise<void> {
+    const { type, span, options } = this.#init
+    const { splitFrom, unchecked } = this.#tallies
+    const goesBack = (actor: ActorKey): boolean => isWithin(span, actor) && !this.#staying.has(actor)
+    for (const actor of (await this.#transactions?.others(goesBack)) ?? []) splitFrom.add(actor)
+    for (const actor of this.#transactions?.unchecked ?? []) unchecked.add(nameOfActor(actor))
+    if (options.dryRun || splitFrom.count + unchecked.count === 0) return
+    const named = ({ count, first }: NameCounter): string =>
+      first.slice(0, NAMES_IN_ERROR).join(', ') +
+      (count > NAMES_IN_ERROR ? ` and ${count - NAMES_IN_ERROR} more` : '')
+    const why =
+      splitFrom.count > 0
+        ? `would undo only a part of the transactions with ${named(splitFrom)}, which would keep their newer states. Include those actors, or set them right afterwards`
+        : `may undo only a part of some transactions: the mesh no longer knows all that has changed ${named(unchecked)} since then. Check that no transaction has joined them with other actors`
+    throw new MeshError(
+      'BAD_INPUT',
+      `restoring ${type} ${why}. Nothing was changed. To restore all the same, add --force, or { force: true }`,
+      { executed: 'no' },
+    )
   }
 
   #isWrite(step: RestoreStep): step is RestoreWrite {
@@ -417,6 +468,7 @@ class Restore {
     await this.#swap()
     for (const [{ name }, error] of this.#conflicts) this.#count({ kind: 'failed', name, error })
     this.#advance('written', this.#conflicts.size)
+    await this.#init.endHold()
     await inParallel(
       [...Map.groupBy(this.#sendsToRepeat(), ({ from }) => from).values()],
       AT_ONCE,

@@ -31,6 +31,7 @@ import { textOf } from '../../../kernel/messages/remote-error.ts'
 import { LENGTH } from '../../../kernel/storage/inventory/journal-requests.ts'
 import type { JournalReader } from '../../../kernel/storage/read/journal-reader.ts'
 import { newestOf, openSegments } from '../../../kernel/storage/read/restore.ts'
+import { splitLabel } from '../../../kernel/transaction/links.ts'
 import type { ActorEntry } from '../../../kernel/type/actor-entry.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { sleep } from '../../../ports/timing.ts'
@@ -47,6 +48,8 @@ import type { FoundCopies, JournalCopies, ReadableJournal } from './journal-copi
 /** A page that fits a screen or two. */
 const DEFAULT_LIMIT = 50
 const MAX_LIMIT = 1000
+/** A span that ends at a time is read in growing pages, because a page that cannot be filled searches all old journals. */
+const FIRST_LABELS = 2
 /** A head answers within milliseconds, unless there is none at the moment. */
 const CATCH_UP_MS = 2000
 /** The journals of a writer that has ended are usually recovered within this time. */
@@ -69,6 +72,16 @@ export interface RecordedState extends ReplayedActor {
   readonly record: number
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
+}
+
+/** The newest records of one incarnation. */
+export interface HistorySpan {
+  readonly entry: ActorEntry
+  /** The number of its last record, if that is known. */
+  readonly upTo: number | undefined
+  readonly afterRecord?: number | undefined
+  /** Wall-clock milliseconds. */
+  readonly afterTime: number
 }
 
 interface LiveHistoryLines extends Lines {
@@ -102,6 +115,30 @@ export class HistoryReader {
       missing: missingIn(records, options.before, found.length <= limit),
       unreadable: [...behind, ...unreadable],
     }
+  }
+
+  /**
+   * Gives `take` the labels of the changes in the span. Resolves with `gone` if some of its records are gone or out of reach, and with
+   * `life` if the actor was created within it.
+   */
+  async labels(span: HistorySpan, take: (label: string) => void): Promise<'whole' | 'life' | 'gone'> {
+    const { entry, upTo, afterRecord, afterTime } = span
+    const first = (afterRecord ?? 0) + 1
+    let before = upTo === undefined ? NO_BOUND : upTo + 1
+    let limit = afterRecord === undefined || upTo === undefined ? FIRST_LABELS : MAX_LIMIT
+    for (; before > first; limit = Math.min(4 * limit, MAX_LIMIT)) {
+      const { found } = await this.#read(entry, before, Math.min(limit, before - first))
+      if (found.length === 0) return 'gone'
+      for (const { sequence, at, method, folded } of found) {
+        if (before <= first) break
+        if (before !== NO_BOUND && sequence !== before - 1) return 'gone'
+        if (this.#timeOf(at) <= afterTime) return 'whole'
+        for (const [each, label] of folded.length > 0 ? folded : [[sequence, method] as const])
+          if (each >= first) take(label)
+        before = Math.min(sequence, folded[0]?.[0] ?? sequence)
+      }
+    }
+    return first === 1 ? 'life' : 'whole'
   }
 
   /** The state as of one record. Throws BAD_INPUT if the record is gone, and MESH_UNAVAILABLE if it cannot be read now. */
@@ -468,10 +505,11 @@ function recordsOf(line: HistoryLine, restorable: boolean): readonly HistoryReco
 
 /** `label` is the name of a method, or `#<kind> <detail>` for a change that no call has made. */
 function originOf(
-  label: string,
+  linked: string,
   caller: CallerId | null,
   otherwise: HistoryKind,
 ): Pick<HistoryRecord, 'kind' | 'method' | 'caller'> {
+  const { label } = splitLabel(linked)
   const [, special, detail] = /^#(\w+) (.*)$/.exec(label) ?? []
   const kind = special === undefined ? (label === '' ? otherwise : 'call') : (special as HistoryKind)
   const method = detail ?? label

@@ -8,7 +8,7 @@
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { nameOfActor } from '../../../../mesh/ids.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
-import type { Change, ChangesOptions } from '../../../api/indexes.ts'
+import type { Change, Changes, ChangesOptions } from '../../../api/indexes.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { currentScope } from '../../../kernel/call/scope.ts'
 import { argumentsIn } from '../../../kernel/call/target.ts'
@@ -18,7 +18,7 @@ import { type QueryParts, RETRY_MS } from '../parts.ts'
 import type { WantedState } from '../query-requests.ts'
 import { ChangeFeed, type FeedItem, type PassEnd } from './change-feed.ts'
 import { cursorOf, type FeedCursor, textOfCursor } from './cursor.ts'
-import { feedLoops, onceEach, type ReadBatch } from './feed-loops.ts'
+import { changeLoops, type FeedEntry, feedLoops, type ReadBatch } from './feed-loops.ts'
 import { decodeState, whyStranded } from './feed-service.ts'
 
 /** After failures for this long, a feed with `follow` logs a warning, and any other gives up. */
@@ -51,28 +51,23 @@ interface ChangePassOptions {
 interface ChangeReader {
   readonly feed: Pick<ChangeFeed, 'end'>
   /** Yields all changes from before the pass began, each with the cursor after it, in batches that are not empty. */
-  batches(how: ChangePassOptions): AsyncGenerator<readonly Change[]>
+  batches(how: ChangePassOptions): AsyncGenerator<readonly FeedEntry[]>
   /** Resolves when another pass may bring something. */
   changed(): Promise<void>
 }
 
 /** To resume a finite pass at another peer, give its `end`, and the last cursor as `after` [finite-pass-keeps-cut]. */
-export type RelayedBatch = readonly [changes: readonly Change[], end: PassEnd | undefined]
+export type RelayedBatch = readonly [changes: readonly FeedEntry[], end: PassEnd | undefined]
 
 /** Throws BAD_INPUT. */
-export function changesOf(
-  parts: QueryParts,
-  followed: Followed,
-  options: ChangesOptions,
-): AsyncIterable<Change> {
+export function changesOf(parts: QueryParts, followed: Followed, options: ChangesOptions): Changes {
   const start = startOf(options)
-  return feedLoops(followed.type, options, (signal) => {
-    const next = batchesOf(parts, followed, readerOf(parts, followed, start), { ...options, signal })
-    return options.follow === false ? onceEach(next) : next
-  })
+  return changeLoops(followed.type, options, (signal) =>
+    batchesOf(parts, followed, readerOf(parts, followed, start), { ...options, signal }),
+  )
 }
 
-/** Like {@link changesOf}, for a reader that is in another process or outlasts this peer, and applies `onceEach` itself. */
+/** Like {@link changesOf}, for a reader that is in another process or outlasts this peer, and makes the `changeLoops` itself. */
 export function relayedChangesOf(
   parts: QueryParts,
   followed: Followed,
@@ -98,8 +93,8 @@ function batchesOf(
   { type, info }: Followed,
   reader: ChangeReader,
   { follow = true, signal }: ChangesOptions & { readonly signal: AbortSignal },
-): ReadBatch {
-  async function* read(): AsyncGenerator<readonly Change[], undefined> {
+): ReadBatch<FeedEntry> {
+  async function* read(): AsyncGenerator<readonly FeedEntry[], undefined> {
     for (let flush = true; !signal.aborted; flush = false) {
       yield* reader.batches({ follow, flush, signal })
       if (info === undefined) checkKnown(parts, type)
@@ -120,6 +115,7 @@ function readerOf(
 
   const own = isUntyped ? undefined : info
   const want: WantedState = { kind: 'states', version: own?.version }
+  const leftOut: FeedEntry[] = []
 
   async function* usableItems({ flush, follow }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
     for await (const { items } of feed.pass({ want, flush, isAwaited: true, keepsCut: !follow })) {
@@ -127,6 +123,7 @@ function readerOf(
       for (const item of items) {
         const canUse = isUsable(parts, own, item)
         if (canUse === true || (await canUse)) usable.push(item)
+        else leftOut.push({ leftOut: nameOfActor(item.actor) })
       }
       const skipped = items.find((item, n) => item !== usable[n])
       if (skipped !== undefined)
@@ -178,6 +175,7 @@ function readerOf(
       // pass yields each item at once and the last one again, and `onceEach` joins those two.
       let held: FeedItem | undefined
       for await (const items of wholePass(parts, type, how, () => usableItems(how))) {
+        if (leftOut.length > 0) yield leftOut.splice(0)
         const due = how.follow && held ? [held, ...items] : [...items]
         held = how.follow ? due.pop() : (due.at(-1) ?? held)
         do {

@@ -6,12 +6,20 @@
 
 import { parseActorKey } from '../../../../mesh/ids.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
-import type { Change, ChangesOptions } from '../../../api/indexes.ts'
+import type { Change, Changes, ChangesOptions } from '../../../api/indexes.ts'
 import { checkOptions, FLAG, SIGNAL } from '../../../api/option-names.ts'
 import { outside } from '../../../api/running-call.ts'
 import { about } from '../../../kernel/call/call-errors.ts'
 import { anySignal, unlessAborted } from '../../../kernel/call/cancellation.ts'
 import { currentScope } from '../../../kernel/call/scope.ts'
+
+/** Stands among the changes for a state that cannot be converted. It has no cursor, and no loop of the app gets it. */
+export interface LeftOut {
+  readonly leftOut: string
+  readonly cursor?: undefined
+}
+
+export type FeedEntry = Change | LeftOut
 
 /** Gives a reader's next batch, or undefined at the end. A single change would cost more on its way than its state does. */
 export type ReadBatch<Item = Change> = () => Promise<readonly Item[] | undefined>
@@ -31,8 +39,29 @@ export function feedLoops<Item>(
   return { [Symbol.asyncIterator]: () => loop(type, options, open) }
 }
 
+/** {@link feedLoops} as the app gets them. */
+export function changeLoops(type: string, options: ChangesOptions, open: OpenFeed<FeedEntry>): Changes {
+  const leftOut = new Set<string>()
+  const loops = feedLoops<Change>(type, options, (signal) => {
+    const entries = open(signal)
+    const next: ReadBatch = async () =>
+      (await entries())?.filter((entry): entry is Change => {
+        if ('leftOut' in entry) leftOut.add(entry.leftOut)
+        else leftOut.delete(entry.name)
+        return !('leftOut' in entry)
+      })
+    return options.follow === false ? onceEach(next) : next
+  })
+  return {
+    ...loops,
+    get incomplete() {
+      return leftOut.size > 0
+    },
+  }
+}
+
 /** Drops repeated names [finite-pass-names-once]. Holds the last change back, which gets the cursor of the repeats after it. */
-export function onceEach(next: ReadBatch): ReadBatch {
+function onceEach(next: ReadBatch): ReadBatch {
   const seen = new Set<string>()
   const held: Change[] = []
   return async () => {

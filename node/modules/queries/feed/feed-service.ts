@@ -58,6 +58,10 @@ import { vouchFor } from './quiet-journals.ts'
 import { type Content, encodeLargeStates, encodeStates, type Latest } from './states-answer.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
+/** How long an index waits for a conversion that claims unique values [conversion-claims-values]. */
+const CLAIM_MS = 250
+const CLAIMING: Conversion = { why: 'its conversion has not got its unique values', isSuspected: false }
+
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
 const SCAN_BYTES = 512 * 1024
 const SCAN_BLOCKS = 256
@@ -419,13 +423,17 @@ export class FeedService {
       // Converting for a new index or a scan would write every state again, and leave no room for the deletions that free the disk.
       if ((asked.isBackground || asked.isFirstPass) && mesh.quota.isExhausted) throw mesh.quota.error()
       const { host } = this.#parts.hosting()
-      const { conversion: made } = await host.residents.with(key, (now) =>
-        host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
-      )
+      const converting = host.residents
+        .with(key, (now) =>
+          host.convert(now, asked.want.kind === 'states' && asked.want.version !== undefined),
+        )
+        .then(({ conversion }) => conversion)
+      const made = await (kind === 'rows' ? this.#unlessClaiming(key, converting) : converting)
       if (kind === 'rows' && typeof made === 'object' && made.isSuspected) refuse(waitsFor(key)) // [suspected-rows-are-awaited]
       return this.#withResident(key, asked, (now) => this.#read(now, asked, made))
     }
-    let unfit = typeof conversion === 'object' ? conversion.why : undefined
+    const isConverted = conversion === CLAIMING && stored && !this.#needsConversion(resident, stored, asked)
+    let unfit = typeof conversion === 'object' && !isConverted ? conversion.why : undefined
     if (stored && whyNoHost && !(await shapes.canUse(types.find(typeOfActor(key))!, key, stored)))
       unfit = `it has no host that could convert its state: ${whyNoHost}`
     if (stored && isLeftOut(asked, key, stored.bytes)) return null
@@ -433,6 +441,16 @@ export class FeedService {
     const taken = stored && this.#contentOf(resident, stored, asked, unfit)
     const [content] = await Promise.all([taken, log?.whenDurable(sequence)]) // [durable-before-output]
     return content ? [incarnation, sequence, content] : [incarnation, sequence]
+  }
+
+  /** The claim of a conversion may be waiting for the very pass that asks. The converted state comes later, as a change. */
+  async #unlessClaiming(key: ActorKey, converting: Promise<Conversion>): Promise<Conversion> {
+    const { clock, hosting } = this.#parts
+    for (;;) {
+      const conversion = await within(clock, converting, CLAIM_MS, undefined)
+      if (conversion !== undefined) return conversion
+      if (hosting().host.awake(key)?.isClaiming) return CLAIMING
+    }
   }
 
   /** Reads a sleeping actor's state from its records. The result may be shared, so nobody may change it. */

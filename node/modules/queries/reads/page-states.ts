@@ -55,7 +55,8 @@ export async function pageWithStates(selection: Selection, source: PageSource): 
     earlier = states
     if (isShort && reads < MOST_READS) continue
     rows.sort(([a], [b]) => (a < b === selection.reverse ? 1 : -1))
-    return { rows: rows.map(([, row]) => row), next: page.next }
+    const hasUnfit = states.values().some(({ unfit }) => unfit !== undefined)
+    return { ...page, rows: rows.map(([, row]) => row), ...(hasUnfit && { incomplete: true }) } // [incomplete-is-said]
   }
 }
 

@@ -6,7 +6,8 @@
 // - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
 // - [unknown-key-may-be-any] Nor is a key free while a failed actor's keys are unknown: its rows are from another definition, or
 //   its unfit state has no rows, or has changed since they were made. Other actors take no values until that actor is repaired.
-//   This rule and the one before also hold for a range that a transaction reads.
+// - [incomplete-is-said] While any actor has failed, its rows may belong anywhere. So each page says `incomplete`, and a transaction
+//   can rely on no range. Neither can it while rows are from another definition.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
@@ -128,12 +129,12 @@ const hasOtherVersion = (actors: number): string =>
 const whyInDoubt = ({ failure }: IndexReplica, actors: number): string =>
   `any value may belong to ${actors === 1 ? 'an actor' : `one of ${actors} actors`} whose rows cannot be made. The status of the index lists them: deploy a class that can read their states, or repair or delete them${failure ? `. The first is ${JSON.stringify(failure[0])}: ${failure[1]}` : ''}`
 
-/** Empty if a transaction may rely on the rows [one-function-per-claim], [unknown-key-may-be-any]. */
+/** Empty if a transaction may rely on the rows [incomplete-is-said]. */
 function whyKeysAreUncertain(replica: IndexReplica, definition: string): string {
   const outdated = outdatedIn(replica.stored, definition)
-  const doubtful = doubtfulIn(replica.stored, definition)
+  const failed = failedIn(replica.stored)
   if (outdated > 0) return hasOtherVersion(outdated)
-  return doubtful > 0 ? whyInDoubt(replica, doubtful) : ''
+  return failed > 0 ? whyInDoubt(replica, failed) : ''
 }
 
 export const digestOfResult = (result: Uint8Array): string => hash('sha256', result, 'base64url')
@@ -457,7 +458,7 @@ export class IndexService {
         await indexer
           .catchUp({ flush, asksAllWriters: transaction !== undefined })
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
-      const [wasWhole, wasUncertain] = [isWhole(stored), whyUncertain()]
+      const [wasWhole, wasUncertain, hadFailed] = [isWhole(stored), whyUncertain(), failedIn(stored)]
       const { orders: earlier, held } = stored
       const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
       const { found, following, costMs, committed } = await this.#reads.run(bytes, () => {
@@ -480,7 +481,9 @@ export class IndexService {
         )
       // A unique value that changed hands during the pass may show twice, with its old holder's stale row. Read again.
       const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(found, costMs), orders, following, committed }
+      const isIncomplete = typeof found === 'object' && hadFailed + failedIn(stored) > 0 // [incomplete-is-said]
+      const result = isIncomplete ? { ...found, incomplete: true } : found
+      if (wasWhole && !isTorn) return { ...status, ...resultOf(result, costMs), orders, following, committed }
       before = found
     }
   }
@@ -489,7 +492,7 @@ export class IndexService {
     const { type, index } = claim
     const replica = this.#replicaOf(type, index)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
-    if (!replica.indexer!.isServing)
+    if (!(claim.isConversion ? replica.indexer!.progress === 1 : replica.indexer!.isServing))
       return { why: (await this.#notServing(replica)).why, holders: [], rivals: [] }
     replica.arbiter ??= new Arbiter(this.#parts, type, index, {
       catchUp: () => replica.indexer!.catchUp(),
@@ -501,8 +504,14 @@ export class IndexService {
 
   async #holders(
     replica: IndexReplica,
-    { keys, definition, name, isRepair }: ClaimRequest,
+    { keys, definition, name, isRepair, isConversion }: ClaimRequest,
   ): Promise<NamesByKey | string> {
+    if (isConversion) {
+      // New rows follow only from conversions, so none can wait for them. An actor keeps a key that it has shared before.
+      const found = await this.#table!.holders(replica.stored, keys, MOST_ROWS)
+      const others = found.map((holders) => (holders.includes(name) ? [] : holders.slice(0, 2)))
+      return keys.flatMap((key, n) => (others[n]!.length > 0 ? [[key, others[n]!]] : []))
+    }
     const before = outdatedIn(replica.stored, definition)
     const doubtful = doubtfulIn(replica.stored, definition)
     const isDoubtful = doubtful > 0 && (await this.#table!.isDoubtful(replica.stored, name, definition))

@@ -497,7 +497,12 @@ export class Indexer {
     if (this.#replicas.some((each) => each.stored.doubled || each.reported)) this.#init.doubled()
     for (const [i, { waiters, info }] of this.#replicas.entries()) {
       waiters.changed(applied[i]!)
-      if (updates.some(([, made]) => made?.[i]?.maker === UNKNOWN)) waiters.wakeAll()
+      const wasIncomplete = failed[i]! > 0 // [incomplete-is-said]
+      if (
+        updates.some(([, made]) => made?.[i]?.maker === UNKNOWN) ||
+        wasIncomplete !== failedIn(stored[i]!) > 0
+      )
+        waiters.wakeAll()
       const [name, made] = updates.find(([, made]) => made?.[i]?.maker === FAILED) ?? []
       if (failed[i] === 0 && made !== undefined)
         logger.warn(

@@ -117,9 +117,10 @@ export class Arbiter {
       rankOf(definitionAt(host, this.#type, this.#index) ?? definition) < rankOf(definition)
     // Until its outcome is known, a prepared actor counts as a rival, and not as a holder [prepared-keys-hold-index].
     const prepared = new Map(keys.map((key) => [key, this.#rows.prepared(key)]))
-    const holders = owners.some(isEarlier)
-      ? 'a host with an earlier version of it still has actors of the type'
-      : await this.#rows.holders(claim)
+    const holders =
+      !claim.isConversion && owners.some(isEarlier)
+        ? 'a host with an earlier version of it still has actors of the type'
+        : await this.#rows.holders(claim)
     if (typeof holders === 'string') return { why: holders, holders: [], rivals: [] }
     return {
       why: '',

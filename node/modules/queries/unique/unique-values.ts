@@ -193,7 +193,7 @@ export class UniqueValues {
     const name = nameOfActor(actor)
     const asked: Promise<Ruling>[] = []
     for (let from = 0; from < keys.length; from += MOST_ROWS)
-      asked.push(this.#ask(actor, { ...added, keys: keys.slice(from, from + MOST_ROWS) }))
+      asked.push(this.#ask(actor, { ...added, keys: keys.slice(from, from + MOST_ROWS) }, claimant))
     const rulings = await Promise.all(asked).catch(reasonOf)
     if (typeof rulings === 'string')
       return { kind: 'outage', why: `${index.title} cannot be read: ${rulings}` }
@@ -208,7 +208,7 @@ export class UniqueValues {
         `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,
         { index: index.name },
       )
-    if (this.#hasLaterHost(actor)) {
+    if (!claimant.isConversion && this.#hasLaterHost(actor)) {
       claimant.awaitMove?.()
       return {
         kind: 'not ready',
@@ -216,7 +216,8 @@ export class UniqueValues {
       }
     }
     const why = rulings.find((ruling) => ruling.why !== '')?.why
-    if (why !== undefined) return { kind: 'not ready', why: `${index.title} is not ready: ${why}` }
+    if (why !== undefined && !claimant.isConversion)
+      return { kind: 'not ready', why: `${index.title} is not ready: ${why}` }
     const rivals = others('rivals')
     if (rivals.length === 0) return undefined
     const kind = rivals.some((rival) => rival < name) ? 'lower rival' : 'higher rival'
@@ -240,6 +241,7 @@ export class UniqueValues {
   async #ask(
     actor: ActorKey,
     { index: { name: index, definition }, keys, isRepair }: AddedKeys,
+    { isConversion }: Claimant,
   ): Promise<Ruling> {
     const type = typeOfActor(actor)
     const { mesh, requests, checkOpen } = this.#parts
@@ -254,6 +256,7 @@ export class UniqueValues {
           index,
           name: nameOfActor(actor),
           isRepair,
+          ...(isConversion && { isConversion }),
           keys,
           definition,
           promised,

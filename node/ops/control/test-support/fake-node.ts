@@ -293,6 +293,8 @@ export class FakeNode implements MeshNode {
           failed: none,
           sentAgain: none,
           stillUnderWay: none,
+          splitFrom: none,
+          unchecked: none,
           examples: [{ name: 'a', field: 'count', before: '0', after: '7' }],
         }
       },
@@ -394,4 +396,4 @@ function notFaked(): never {
 
 /** Serves the control socket of a node that has no holder to do that. */
 export const startControlServer = (node: FakeNode, actors?: string) =>
-  serveNode(node.dataDir, controlRoutes(node, actors, notFaked))
+  serveNode(node.dataDir, controlRoutes(node, actors, notFaked, notFaked))

@@ -1,0 +1,117 @@
+// Reads the states of one type as of one moment, for `mesh export`.
+//
+// - [export-is-one-cut] All states are from the same moment, so each transaction among them is there whole or not at all.
+// - [export-cursor-comes-last] Only the last change has the cursor of that moment. The others have the one with which the export
+//   began, so an export that was cut short is continued without a gap.
+
+import { isTombstone } from '../../../../checkpoint/records/records.ts'
+import type { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
+import { type ActorKey, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import type { RegistryState } from '../../../../mesh/registry/types.ts'
+import type { Change } from '../../../api/indexes.ts'
+import { registryOf } from '../../../driver/mesh-handle.ts'
+import { argumentsIn } from '../../../kernel/call/target.ts'
+import { eraOf, NOTHING, offsetOf, textOfCursor } from '../../queries/feed/cursor.ts'
+import type { JournalCut } from '../../queries/query-requests.ts'
+import { workflowsIn } from '../../workflows/workflow-table.ts'
+import { lengthOf, type Moment } from '../archive/moment.ts'
+import type { PastParts } from '../parts.ts'
+import { type ActorBlocks, inBatches, namesIn, type PastActors } from './past-actors.ts'
+
+/** The stored work of actors, which their states do not include. */
+export interface LeftBehind {
+  alarms: number
+  sends: number
+  workflows: number
+  /** Half-done calls. */
+  calls: number
+}
+
+/** Follows the last change. */
+export interface ExportEnd {
+  /** Wall-clock milliseconds. */
+  readonly at: number
+  readonly leftBehind: LeftBehind
+  /** The actors whose records cannot be replayed, each with the reason. */
+  readonly unreadable: readonly string[]
+}
+
+/** `names`: of the actors that have changed since the cursor `after`, up to the moment at least. */
+export interface ExportSince {
+  readonly after: string
+  readonly names: AsyncIterable<{ readonly name: string }>
+}
+
+const LOCATED_AT_ONCE = 256
+
+export async function* exportOf(
+  parts: PastParts,
+  type: string,
+  present: PastActors,
+  since: ExportSince | undefined,
+): AsyncGenerator<Change | ExportEnd> {
+  const { moment } = present
+  const era = eraOf(moment.registry, type)
+  const cut = cutOf(moment, registryOf(parts.mesh))
+  const cursor = since?.after ?? textOfCursor({ era, known: NOTHING, read: NOTHING, first: cut })
+  const named = since
+    ? located(present, type, since.names)
+    : namesIn(present.journalsOf(type), { from: `${type}/`, to: `${type}0` })
+  const leftBehind = { alarms: 0, sends: 0, workflows: 0, calls: 0 }
+  const unreadable: string[] = []
+  let held: Change | undefined
+  for await (const batch of inBatches(named, () => present.bytes)) {
+    parts.checkOpen()
+    for (const [actor, found] of await present.read(batch)) {
+      if (found instanceof Error) unreadable.push(`${actor}: ${found.message}`)
+      if (found === undefined || found instanceof Error) continue
+      const exists = found.absence === undefined
+      if (!isTombstone(found)) count(leftBehind, found.taskQueue)
+      if (!exists && since === undefined) continue
+      if (held) yield held
+      const { state, version, init, fields = [] } = exists ? found : {}
+      held = {
+        name: nameOfActor(actor),
+        state,
+        version,
+        args: argumentsIn(init, parts.makeRef),
+        fields,
+        cursor,
+      }
+    }
+  }
+  const last = unreadable.length > 0 ? cursor : textOfCursor({ era, known: cut, read: cut })
+  if (held) yield { ...held, cursor: last } // [export-cursor-comes-last]
+  yield { at: moment.at, leftBehind, unreadable }
+}
+
+async function* located(
+  present: PastActors,
+  type: string,
+  names: ExportSince['names'],
+): AsyncGenerator<ActorBlocks> {
+  const actors: ActorKey[] = []
+  for await (const { name } of names)
+    if (actors.push(actorKey(type, name)) >= LOCATED_AT_ONCE) yield* await present.locate(actors.splice(0))
+  yield* await present.locate(actors)
+}
+
+function count(left: LeftBehind, taskQueue: TaskQueue): void {
+  left.alarms += taskQueue.alarmCount
+  left.sends += taskQueue.sendCount
+  left.calls += taskQueue.callCount
+  left.workflows += [...workflowsIn(taskQueue).all()].length
+}
+
+/** The moment as a position in the change feed. `now` has the journals that were empty at the moment, or have grown since. */
+function cutOf({ registry: then }: Moment, now: RegistryState): JournalCut {
+  const partial = new Map<number, number>()
+  for (const journal of then.journals.values()) {
+    const status = now.journals.get(journal.key)?.status
+    if (status === undefined || status.kind === 'open' || status.length > lengthOf(journal))
+      partial.set(journal.ordinal, offsetOf(lengthOf(journal)))
+  }
+  for (const { key, ordinal } of now.journals.values()) if (!then.journals.has(key)) partial.set(ordinal, 0)
+  for (let ordinal = then.nextOrdinal; ordinal < now.nextOrdinal; ordinal++) partial.set(ordinal, 0)
+  return [now.nextOrdinal, [...partial].sort(([a], [b]) => a - b)]
+}
