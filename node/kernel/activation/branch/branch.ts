@@ -466,7 +466,7 @@ export class Branch {
       this.#stage === 'prepared' && prepared.attempt === this.name,
       'a branch applies only its own vote',
     )
-    execution.recordPart(prepared)
+    execution.recordPart(prepared, prepared.primary)
     this.end(true)
   }
 

@@ -69,7 +69,7 @@ export async function commitLocally(
       conclude()
       for (const { parts, changes } of writers) {
         for (const observer of ofCommits) observer.committing(parts.entry.key, stamp, parts.log)
-        parts.execution.recordPart({ ...changes, primary: primary.parts.entry.key })
+        parts.execution.recordPart(changes, primary.parts.entry.key)
       }
     })
     const durable = log.whenDurable(log.sequence)

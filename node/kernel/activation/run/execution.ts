@@ -237,12 +237,10 @@ export class Execution {
   }
 
   /** Applies a participant's part of a transaction, and resolves its prepared entry if it has one. */
-  recordPart({
-    patches,
-    tasks,
-    method,
-    primary,
-  }: Pick<PreparedEntry, 'patches' | 'tasks' | 'method' | 'primary'>): void {
+  recordPart(
+    { patches, tasks, method }: Pick<PreparedEntry, 'patches' | 'tasks' | 'method'>,
+    primary: ActorKey | undefined,
+  ): void {
     const changes: Changes = this.#init.log.taskQueue.prepared ? [['resolved'], ...tasks] : tasks
     this.createIfProvisional()
     this.recordOwn(
