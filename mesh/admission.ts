@@ -1,6 +1,6 @@
 // This boot's entry in the registry: requested until it is there, and kept up to date.
 //
-// - [stale-disk-is-new-store] A disk that is older than what the registry knows of it has forgotten promises. It
+// - [stale-disk-is-new-store] A disk that lacks its newest boot, or a revision (revisions.ts), has forgotten promises. It
 //   continues as a new store, which gets the missing data from the others. Part of [lost-data-never-votes].
 // - [one-process-per-identity] Of two processes with one identity, one ends. A process does not take the place of
 //   another one that it finds alive, and does not take its own place back after it was replaced.
@@ -24,7 +24,7 @@ export interface AdmissionParts extends MeshParts {
   readonly fenced: () => void
   /** Called when a copied store was admitted as it is. */
   readonly trusted: () => void
-  /** Called when this process continues with another store ID, as a new boot. */
+  /** Called when this process continues as a new boot, because its store is not what it seemed. */
   readonly renewed: () => void
 }
 
@@ -147,6 +147,24 @@ export class Admission {
         else if (result.why === 'boot-dead') fenced()
       },
     )
+  }
+
+  /**
+   * Another peer remembers more of that boot than this disk has, so the disk is like a copy of a running peer's. With
+   * `moved`, the operator has chosen it knowingly.
+   */
+  wasFurther(boot: BootId): void {
+    const { env, renewed } = this.#parts
+    if (this.#wasAdmitted || env.moved || env.copied === 'torn' || !this.#boots.includes(boot)) return
+    env.copied = 'torn'
+    env.persist({ copied: env.copied }, () => {})
+    env.event({
+      kind: 'warning',
+      code: 'OLDER_DISK',
+      text: 'the data directory was rolled back, as by a volume snapshot. This peer has no vote until the others have taken it in as a new disk. If most peers were rolled back, start those with moved: true (--moved)',
+    })
+    // The request of the present boot may be on its way, and would be granted.
+    renewed()
   }
 
   probed(boot: BootId, result: ProbeResult): void {

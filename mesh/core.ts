@@ -55,6 +55,7 @@ import { Issuer } from './registry/issuer.ts'
 import { type Role, withinRole } from './registry/roles.ts'
 import type { RegistryState } from './registry/types.ts'
 import type { CallRelays } from './relays.ts'
+import { Revisions } from './revisions.ts'
 import { believed, believedFacts } from './senders.ts'
 import type { MeshSettings } from './settings.ts'
 import { TickSchedule } from './ticks.ts'
@@ -105,6 +106,7 @@ export class MeshCore {
   readonly #leaving: Leaving
   readonly #addresses: Addresses
   readonly #admission: Admission
+  readonly #revisions: Revisions
   readonly #mark: VersionMark
   readonly #divergence: Divergence
   readonly #clocks: Clocks
@@ -201,6 +203,7 @@ export class MeshCore {
       },
       hardState,
     )
+    this.#revisions = new Revisions(parts, hardState, (former) => this.#admission.wasFurther(former))
   }
 
   /** The committed registry, as far as this peer has applied it. */
@@ -470,6 +473,8 @@ export class MeshCore {
         // The voter may have missed the pointer.
         this.#parts.pointers.sendTo(from)
         return this.#founding?.heard(from, message)
+      case 'revision':
+        return this.#revisions.heard(from, message)
       case 'fetchAncestors':
       case 'ancestors':
         return this.#divergence.handle(from, message)
@@ -540,6 +545,7 @@ export class MeshCore {
     this.#clocks.connected(peer)
     // This comes first, so that peers of different meshes find out before they exchange anything else.
     this.#parts.pointers.sendTo(peer)
+    this.#revisions.connected(peer)
     this.#member({ type: 'connected', peer, boot, relay })
     this.#env.large.reconnected(peer)
     this.#parts.follower.reconnected(peer)
@@ -679,6 +685,7 @@ export class MeshCore {
     const hasToSaySo = !this.#leaving.isGone && this.#parts.follower.state?.peers.has(env.self)
     if (!this.#leaving.active || hasToSaySo) this.#admission.tick()
     this.#mark.tick()
+    this.#revisions.tick()
     this.#leaving.tick()
     if (!isAttached(env.self)) this.#addresses.tick()
     this.#tellWhoIsBehind()

@@ -106,7 +106,9 @@ export class Divergence {
     if (pointer && !this.#peers.has(from))
       this.#judge({ from, boot, pointer }, message.kind === 'pointer' && message.diverged)
     // Probes continue while a pointer is in doubt. Otherwise a rescue would give up this peer's replicas.
-    return 'facts' in message || message.kind === 'ancestors' ? this.has(from) : this.ignores(from)
+    // A revision is told only once per link.
+    const passesDoubt = 'facts' in message || message.kind === 'ancestors' || message.kind === 'revision'
+    return passesDoubt ? this.has(from) : this.ignores(from)
   }
 
   #judge(told: UndecidedPointer, isRefused = false): void {

@@ -66,6 +66,8 @@ export class Env {
   readonly relays: Relays
   readonly transferLags = new TransferLags(this)
   readonly large = new LargeMessages(this)
+  /** Counts the syncs and the changes of the hard state. */
+  writes = 0
   #effects: Effect[] = []
   /** Messages to this very peer: handled in the same step, after the handler that sent them. */
   #local: MeshMessage[] = []
@@ -168,9 +170,11 @@ export class Env {
     this.#operation<'hash'>((op) => ({ type: 'hash', op, log, length }), then)
   }
   sync(then: () => void): void {
+    this.writes++
     this.#operation<'sync'>((op) => ({ type: 'sync', op }), then)
   }
   persist(patch: HardStatePatch, then: () => void): void {
+    this.writes++
     this.#operation<'persist'>((op) => ({ type: 'persist', op, patch }), then)
   }
   drop(log: LogKey, then: () => void = () => {}): void {

@@ -27,6 +27,7 @@ export const GRANTS = {
     peek: MEMBERS,
     cmd: MEMBERS,
     relay: MEMBERS,
+    revision: MEMBERS,
 
     ack: KEEPERS,
     logSealed: KEEPERS,

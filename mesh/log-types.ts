@@ -130,6 +130,14 @@ export interface StoreHardState {
   readonly peers: Readonly<Record<PeerId, readonly string[]>>
   /** Set while the registry has not admitted a store that was copied from elsewhere. */
   readonly copied?: Copied
+  /** This store's revision, and those that it remembers of other peers (revisions.ts). */
+  readonly revisions?: Readonly<Record<PeerId, Revision>>
+}
+
+/** How far a store had come, and in which boot. */
+export interface Revision {
+  readonly boot: BootId
+  readonly n: number
 }
 
 /**
@@ -154,6 +162,7 @@ export interface HardStatePatch {
   readonly logs?: Readonly<Record<LogKey, LogHardState | null>>
   readonly journalLowWaterMark?: number
   readonly peers?: Readonly<Record<PeerId, readonly string[]>>
+  readonly revisions?: StoreHardState['revisions']
 }
 
 /** Which peers may keep an actor's journal, and how many. One open journal per boot and distinct class in use. */

@@ -189,6 +189,8 @@ export type RegistryMessage =
   | { readonly kind: 'roll'; readonly journal: LogKey }
   /** The head suggests another owner for a shard. Its host moves it, unless it is busy [moves-are-suggestions]. */
   | { readonly kind: 'suggest'; readonly shard: ActorKey; readonly epoch: number; readonly to: PeerId }
+  /** The sender's revision, or the one that it remembers of the receiver (revisions.ts). */
+  | { readonly kind: 'revision'; readonly boot: BootId; readonly n: number }
   /** A peer that considers a rescue asks others what they know of the registry. */
   | { readonly kind: 'survey'; readonly id: number }
   | {

@@ -135,3 +135,59 @@ describe('[copy-waits-for-original]: a copy whose original may run', () => {
     await on.whole()
   })
 })
+
+describe('[reminder-before-vote]: a volume snapshot that is put back in place', () => {
+  /** The store cannot tell by itself: it is in its old place, and knows its last boot. */
+  function rollBack(on: Stage, id: PeerId, image: ReturnType<Stage['image']>): void {
+    const disk = on.mesh.disks.get(id)!
+    on.invariants.remember(disk)
+    disk.restore(image)
+    on.invariants.wentBack(image.hardState!.storeId)
+  }
+
+  test.each([0, 1, 2])('becomes another store, also after all peers were down (peer %i)', async (index) => {
+    for (const areAllDown of [false, true]) {
+      const on = await stage(71 + index, 3)
+      const id = on.ids[index]!
+      const old = on.image(id)
+      await on.mesh.clock.run(1000)
+      for (const each of areAllDown ? on.ids : [id]) on.mesh.kill(each)
+      rollBack(on, id, old)
+      await on.whole()
+      expect(on.mesh.disks.get(id)!.storeId).not.toBe(old.hardState!.storeId)
+    }
+  })
+
+  test('makes no majority with a replica that has missed the same writes', async () => {
+    for (const seed of [74, 75, 76]) {
+      const on = await stage(seed, 3)
+      const [lagging, rolledBack, whole] = on.ids as [PeerId, PeerId, PeerId]
+      const old = on.image(rolledBack)
+      on.mesh.network.fate = (_from, to, { kind }) => (to === lagging && kind === 'append' ? 'lost' : 0)
+      await on.mesh.clock.run(1000)
+      for (const id of on.ids) on.mesh.kill(id)
+      on.mesh.network.fate = undefined
+      rollBack(on, rolledBack, old)
+      await on.start(lagging)
+      await on.start(rolledBack)
+      await on.mesh.clock.run(10_000)
+      expect(heads(on)).toEqual([])
+      await on.start(whole)
+      await on.whole()
+    }
+  })
+
+  test('[revision-on-disk-first] is not suspected after power failures', async () => {
+    const on = await stage(77, 3)
+    const stores = storesOf(on)
+    for (let round = 0; round < 20; round++) {
+      await on.mesh.clock.run(37 * round)
+      for (const id of on.ids.slice(round % 3)) {
+        on.invariants.remember(on.mesh.disks.get(id)!)
+        on.mesh.kill(id, { loseUnsynced: true })
+      }
+      await on.whole()
+    }
+    expect(storesOf(on)).toEqual(stores)
+  })
+})

@@ -130,3 +130,33 @@ test('a cold segment counts with the types that sleep in it, until its lost copy
   await allSay(at, undefined)
   await at.mesh.until('all copies are there', isWhole)
 })
+
+const onComputers = (computers: string) =>
+  meshOf(computers.length, { describe: (id) => ({ computer: computers[Number(id.slice(-2))]! }) })
+
+test.each(['aabc', 'abca', 'aaabc', 'aabbcc'])(
+  '[no-computer-has-majority]: on the computers %s, the loss of any of them stops nothing',
+  async (computers) => {
+    for (const lost of new Set(computers)) {
+      const at = await onComputers(computers)
+      for (const id of at.ids) await at.place(id, id, 'first')
+      await allSay(at, undefined)
+      for (const [index, id] of at.ids.entries()) if (computers[index] === lost) at.mesh.kill(id)
+      for (const id of at.ids) await at.call(at.live[0]!.id, id, 'add', 'second')
+    }
+  },
+)
+
+test.each([
+  ['aab', /^the loss of the machine of peer-00 and peer-01 would stop .*Run peers on three machines$/],
+  ['aaa', /^the loss of the machine of peer-00, peer-01 and peer-02 could destroy the last replica of/],
+])(
+  '[no-computer-has-majority]: on the computers %s, the status names the one that is needed',
+  async (computers, text) => {
+    const at = await onComputers(computers)
+    await at.place('a', at.ids[0]!, 'first')
+    await allSay(at, text)
+    await at.mesh.until('it is the only risk', () => risksOf(at.live[0]!.driver).length === 1)
+    expect(risksOf(at.live[0]!.driver)).toMatchObject([{ intended: true }])
+  },
+)

@@ -18,12 +18,14 @@ export class HardStateTable {
   #journalLowWaterMark: StoreHardState['journalLowWaterMark']
   #storeId: StoreHardState['storeId']
   #copied: StoreHardState['copied']
+  #revisions: StoreHardState['revisions']
 
   constructor(hardState: StoreHardState) {
     this.#meshVersion = hardState.meshVersion ?? FIRST_VERSION
     this.#upgradedFrom = hardState.upgradedFrom
     this.#storeId = hardState.storeId
     this.#copied = hardState.copied
+    this.#revisions = hardState.revisions
     this.#boots = hardState.boots
     this.#stopped = hardState.stopped
     this.#vote = hardState.vote
@@ -38,6 +40,7 @@ export class HardStateTable {
     if (patch.meshVersion !== undefined) this.#meshVersion = patch.meshVersion
     if (patch.storeId !== undefined) this.#storeId = patch.storeId
     if (patch.copied !== undefined) this.#copied = patch.copied ?? undefined
+    if (patch.revisions !== undefined) this.#revisions = { ...this.#revisions, ...patch.revisions }
     if (patch.boots !== undefined) this.#boots = patch.boots
     if (patch.stopped !== undefined) this.#stopped = patch.stopped
     if (patch.vote !== undefined) this.#vote = patch.vote
@@ -85,6 +88,7 @@ export class HardStateTable {
       ...(this.#journalLowWaterMark === undefined ? {} : { journalLowWaterMark: this.#journalLowWaterMark }),
       peers: Object.fromEntries(this.#peers),
       ...(this.#copied === undefined ? {} : { copied: this.#copied }),
+      ...(this.#revisions === undefined ? {} : { revisions: this.#revisions }),
     }
   }
 }

@@ -19,8 +19,8 @@ import {
   areSameReplicas,
   asReplica,
   canKeepNow,
+  crowding,
   isAmong,
-  majorityZone,
   withAbsent,
 } from '../placement/candidates.ts'
 import { chooseRegistryReplicas } from '../placement/registry-replicas.ts'
@@ -99,6 +99,7 @@ export class Plan {
       store: entry.store,
       name: entry.name,
       labels: entry.labels,
+      computer: this.#membership.get(entry.peer)?.description.computer,
       canKeep: entry.canKeep,
       onlyKeeps: roleIn(state, entry.peer) === 'keep',
       leaving: givesUpCopies(state, entry),
@@ -310,7 +311,7 @@ export class Plan {
         candidates.filter((each) => each.live && !each.leaving && isAmong(each, replicas)).length,
       )
     // A journal gives up the extra replicas of a head rather than leave its majority in one zone [no-zone-has-majority].
-    const spreads = majorityZone(journal.replicas, all) !== undefined && majorityZone(next, all) === undefined
+    const spreads = crowding(next, all) < crowding(journal.replicas, all)
     const worse =
       losses(next) <
       Math.min(losses(journal.replicas), spreads ? tolerance(journal.class.replicas) : Infinity)

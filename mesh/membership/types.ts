@@ -18,6 +18,8 @@ export interface PeerDescription {
   /** Multiaddresses with the peer ID. */
   readonly addresses: readonly string[]
   readonly labels: Readonly<Record<string, string>>
+  /** Peers with the same value share a computer. Left out if it is unknown. */
+  readonly computer?: string
   /** Actor types this peer can run. */
   readonly types: readonly string[]
   /** The release of its app, only for people; left out if it has none. */

@@ -1,8 +1,9 @@
-// The common parts of all choices of replicas: which stores can be one, in which order, and spread over zones.
+// The common parts of all choices of replicas: which stores can be one, in which order, and spread over zones and computers.
 //
 // - [no-zone-has-majority] No zone keeps the majority of a log's replicas if the present peers allow another set. That
 //   outranks each preference, also that for the current replicas. Otherwise the copies that were made while a zone was
 //   away would stay where they are, and the loss of one zone would stop the log.
+// - [no-computer-has-majority] The same holds for the peers that share a computer. Zones come first.
 
 import { compareIds, type PeerId, type StoreId } from '../ids.ts'
 import type { Replica } from '../log-types.ts'
@@ -14,6 +15,8 @@ export interface ReplicaCandidate {
   readonly store: StoreId
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
+  /** See `PeerDescription.computer`. */
+  readonly computer?: string | undefined
   readonly canKeep: boolean
   /** Its role never lets it be head. */
   readonly onlyKeeps?: boolean
@@ -93,63 +96,81 @@ export function byScore<T extends Pick<ReplicaCandidate, 'store' | 'load' | 'rel
   return scored.map(({ candidate }) => candidate)
 }
 
-type Zoned = Pick<ReplicaCandidate, 'peer' | 'labels'>
+export type Placed = Pick<ReplicaCandidate, 'peer' | 'labels' | 'computer'>
 
-/** With fewer zones, one of them has the majority of any three replicas. */
-export const hasThreeZones = (peers: readonly Zoned[]): boolean =>
-  new Set(peers.flatMap(({ labels }) => labels[ZONE] ?? [])).size >= 3
+/** Names the failure domain of a peer, if that is known. */
+export type DomainOf = (peer: Placed) => string | undefined
 
-const countIn = (zone: string, peers: readonly Zoned[]): number =>
-  peers.filter(({ labels }) => labels[ZONE] === zone).length
+export const zoneOf: DomainOf = ({ labels }) => labels[ZONE]
+export const computerOf: DomainOf = ({ computer }) => computer
 
-/** The zone that has the majority of `replicas`, by the labels in `known`. A single replica cannot be spread, so it has none. */
-export function majorityZone(
+/** With fewer domains, one of them has the majority of any three replicas. */
+export const hasThree = (domainOf: DomainOf, peers: readonly Placed[]): boolean =>
+  new Set(peers.flatMap((peer) => domainOf(peer) ?? [])).size >= 3
+
+const countIn = (domainOf: DomainOf, domain: string | undefined, peers: readonly Placed[]): number =>
+  domain === undefined ? 0 : peers.filter((peer) => domainOf(peer) === domain).length
+
+/** The domain that has the majority of `replicas`, as `known` describes them. A single replica cannot be spread, so it has none. */
+export function majorityDomain(
+  domainOf: DomainOf,
   replicas: readonly Pick<Replica, 'peer'>[],
-  known: readonly Zoned[],
+  known: readonly Placed[],
 ): string | undefined {
   const peers = replicas.flatMap(({ peer }) => known.find((each) => each.peer === peer) ?? [])
-  return peers
-    .flatMap(({ labels }) => labels[ZONE] ?? [])
-    .find((zone) => countIn(zone, peers) >= Math.max(2, majority(replicas.length)))
+  const least = Math.max(2, majority(replicas.length))
+  return peers.map(domainOf).find((domain) => countIn(domainOf, domain, peers) >= least)
 }
+
+/** 0 for a set that is spread. A zone with the majority weighs more than a computer. */
+export const crowding = (replicas: readonly Pick<Replica, 'peer'>[], known: readonly Placed[]): number =>
+  (majorityDomain(zoneOf, replicas, known) === undefined ? 0 : 2) +
+  (majorityDomain(computerOf, replicas, known) === undefined ? 0 : 1)
 
 /**
  * Whether a log may have `count` replicas among `able`, although fewer would do [no-zone-has-majority]. With three peers in
  * one zone and one in each of two others, three replicas survive the loss of any zone, and five do not.
  */
-export const canSpread = (able: readonly Zoned[], count: number, known: readonly Zoned[]): boolean =>
-  !hasThreeZones(known) || majorityZone(takeSpread([], able, count), able) === undefined
+export const canSpread = (able: readonly Placed[], count: number, known: readonly Placed[]): boolean =>
+  [zoneOf, computerOf].every(
+    (domainOf) =>
+      !hasThree(domainOf, known) || majorityDomain(domainOf, takeSpread([], able, count), able) === undefined,
+  )
 
 /**
- * Adds candidates to `chosen` until there are `count`, each from the zone that has the fewest so far, and otherwise in the
- * order of `preferred`. An unknown zone comes between unused and used ones. Never a second store of one peer
- * [one-replica-per-peer].
+ * Adds candidates to `chosen` until there are `count`, each from the zone that has the fewest so far, then from such a
+ * computer, and otherwise in the order of `preferred`. An unknown zone comes between unused and used ones. Never a second
+ * store of one peer [one-replica-per-peer].
  */
-export function takeSpread<T extends Zoned>(
+export function takeSpread<T extends Placed>(
   chosen: readonly T[],
   preferred: readonly T[],
   count: number,
 ): T[] {
   const result = [...chosen]
-  const rank = ({ labels: { [ZONE]: zone } }: T): number => (zone === undefined ? 0.5 : countIn(zone, result))
+  const inZone = (each: T): number =>
+    zoneOf(each) === undefined ? 0.5 : countIn(zoneOf, zoneOf(each), result)
+  const onComputer = (each: T): number => countIn(computerOf, each.computer, result)
+  const compare = (a: T, b: T): number => inZone(a) - inZone(b) || onComputer(a) - onComputer(b)
   let left = preferred.filter(({ peer }) => !chosen.some((taken) => taken.peer === peer))
   while (result.length < count && left.length > 0) {
-    const next = left.reduce((best, candidate) => (rank(candidate) < rank(best) ? candidate : best))
+    const next = left.reduce((best, candidate) => (compare(candidate, best) < 0 ? candidate : best))
     result.push(next)
     left = left.filter((candidate) => candidate.peer !== next.peer)
   }
   return result
 }
 
-/** Like {@link takeSpread}, but uses up `first` before it takes any of `others`, except by [no-zone-has-majority]. */
-export function takePreferring<T extends Zoned>(
+/** Like {@link takeSpread}, but uses up `first` before it takes any of `others`, unless that is more crowded. */
+export function takePreferring<T extends Placed>(
   chosen: readonly T[],
   first: readonly T[],
   others: readonly T[],
   count: number,
 ): T[] {
   const preferred = takeSpread(takeSpread(chosen, first, count), others, count)
-  if (majorityZone(preferred, preferred) === undefined) return preferred
+  const crowded = crowding(preferred, preferred)
+  if (crowded === 0) return preferred
   const spread = takeSpread(chosen, [...first, ...others], count)
-  return majorityZone(spread, spread) === undefined ? spread : preferred
+  return crowding(spread, spread) < crowded ? spread : preferred
 }

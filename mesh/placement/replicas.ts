@@ -15,11 +15,13 @@ import {
   byScore,
   canKeepNow,
   canSpread,
+  crowding,
   hasLabels,
-  majorityZone,
+  majorityDomain,
   type ReplicaCandidate,
   takePreferring,
   ZONE,
+  zoneOf,
 } from './candidates.ts'
 
 export type { ReplicaCandidate } from './candidates.ts'
@@ -191,16 +193,18 @@ export function replicasNeedChange(
   )
     return `${present.length} of ${replicas.length} replicas are left`
 
-  const zone = majorityZone(replicas, candidates)
+  const crowded = crowding(replicas, candidates)
   const isEndangered = headEndangers(replicas, host, head) && spares.some(beforeHead(able, head))
   const isSlow = needRelay(replicas, candidates)
-  if (zone === undefined && !isEndangered && !isSlow) return false
+  if (crowded === 0 && !isEndangered && !isSlow) return false
   // These flaws are reasons only if a new choice lacks them [replica-choice-is-stable]. No seed makes a difference to that.
   const next = chooseReplicas({ ...request, seed: '' })
-  const isSpread = majorityZone(next, candidates) === undefined
-  if (zone === undefined && !isSpread) return false // [no-zone-has-majority]
-  if (zone !== undefined && isSpread && next.length >= Math.min(replicas.length, wanted))
-    return `zone ${zone} has the majority of the replicas`
+  const gain = crowded - crowding(next, candidates)
+  if (gain < 0) return false // [no-zone-has-majority], [no-computer-has-majority]
+  if (gain > 0 && next.length >= Math.min(replicas.length, wanted)) {
+    const zone = majorityDomain(zoneOf, replicas, candidates)
+    return `${zone === undefined ? 'one computer' : `zone ${zone}`} has the majority of the replicas`
+  }
   if (isEndangered && !headEndangers(next, host, head))
     return `host and head ${head} together hold a majority of the replicas`
   if (isSlow && !needRelay(next, candidates))

@@ -79,12 +79,12 @@ export interface IndexNotice {
   readonly text: string
 }
 
-/** Something that one more lost peer, or a lost zone, would stop or lose. */
+/** Something that one more lost peer, or a lost zone or machine, would stop or lose. */
 export interface Risk {
-  /** The loss of any one of them is enough. Empty if all that matter are lost already, and for a zone. */
+  /** The loss of any one of them is enough. Empty if all that matter are lost already, and for a zone or machine. */
   readonly peers: readonly PeerRef[]
   /** A sentence for people: what is at risk, why, and what to do. */
   readonly text: string
-  /** The mesh was set up like that: with a single peer, or with fewer than three `replicas`. Then it is no warning. */
+  /** The mesh was set up like that: with a single peer, on fewer than three machines, or with fewer than three `replicas`. Then it is no warning. */
   readonly intended: boolean
 }

@@ -50,6 +50,7 @@ import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node, type NodeParts } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
 import { observersOf } from './observers.ts'
+import { computerId } from './platform/computer.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { typesWithoutClass } from './types-without-class.ts'
 
@@ -139,6 +140,7 @@ export async function startPeer(
       logger.info({ action: audit.action, by: audit.by.peerId }, audit.text)
       events.emit('audit', audit)
     }
+    const computer = await computerId()
     let fatal: Error | undefined
     const failed = Promise.withResolvers<never>()
     failed.promise.catch(() => {}) // after the start nobody waits for it
@@ -252,6 +254,7 @@ export async function startPeer(
     })
     const description = {
       name,
+      ...(computer && { computer }),
       store: store.hardState.storeId,
       addresses: network.addresses(),
       labels: options.labels ?? {},

@@ -33,6 +33,7 @@ const SHOWN: Readonly<Record<Kind, boolean>> = {
   call: true,
   answer: true,
   // Every write and every command causes some of these. The registry and the answers show their results.
+  revision: false,
   append: false,
   ack: false,
   confirm: false,

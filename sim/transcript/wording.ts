@@ -92,6 +92,8 @@ export function wording(message: MeshMessage, names: Names): string {
       return `${message.shard} would be better at ${message.to}`
     case 'vote':
       return `${message.for?.peer ?? 'nobody'} should found the mesh`
+    case 'revision':
+      return `the store of ${message.boot} is at revision ${message.n}`
     case 'survey':
       return 'what do you know of the registry?'
     case 'surveyed':

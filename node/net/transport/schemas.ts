@@ -131,6 +131,7 @@ const description = object<PeerDescription>({
   hasArchiveKey: optional(flag),
   release: optional(text(MAX_RELEASE_LENGTH)),
   holderNonce: optional(text(32)),
+  computer: optional(text(32)),
   damaged: optional(flag),
   torn: optional(flag),
   clockAheadMs: optional(number),
@@ -437,6 +438,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
     for: optional(object<Candidacy>({ peer, store, n: count })),
     isChosen: optional(oneOf(true)),
   },
+  revision: { boot, n: count },
   survey: { id: count },
   surveyed: {
     id: count,

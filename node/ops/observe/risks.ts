@@ -1,7 +1,7 @@
 // What one more lost machine would stop or lose. Status, warnings, the page and the metrics all take it from here. It needs
 // only the registry and the gossip, so every peer gives the same answer.
 //
-// There are three kinds: a log that would lack a majority of its replicas, a log whose majority is in one zone, and actors
+// There are three kinds: a log that would lack a majority of its replicas, a log whose majority is in one zone or on one computer, and actors
 // that would find no other owner.
 
 import {
@@ -19,7 +19,13 @@ import { hasFullDisk } from '../../../mesh/membership/facts.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import { canSpread, hasThreeZones, majorityZone, ZONE } from '../../../mesh/placement/candidates.ts'
+import {
+  canSpread,
+  computerOf,
+  hasThree,
+  majorityDomain,
+  zoneOf,
+} from '../../../mesh/placement/candidates.ts'
 import { type HostCandidate, hasRoom, isOpen, suits } from '../../../mesh/placement/fit.ts'
 import { goesOnAlone, mayKeep } from '../../../mesh/placement/replicas.ts'
 import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
@@ -47,6 +53,8 @@ interface RiskInputs {
   readonly here: ReadonlyMap<PeerId, Member>
   /** Their peers, with the attached processes. */
   readonly running: ReadonlyMap<PeerId, PeerOnMachine>
+  /** By peer, also for those that are away. */
+  readonly computers: ReadonlyMap<PeerId, string | undefined>
   readonly reach: Reach
   readonly nameOf: (peer: string) => string
   readonly surveyed?: SurveyedReplicas
@@ -71,8 +79,8 @@ export interface StopObstacle {
 interface RiskFinding {
   /** The loss of any one of them is enough. */
   readonly peers: readonly PeerId[]
-  /** Set in place of `peers` if it takes the loss of a whole zone. */
-  readonly zone?: string
+  /** Set in place of `peers` if it takes the loss of a whole zone or computer, which it names. */
+  readonly domain?: string
   readonly mayLoseData: boolean
   readonly what: readonly string[]
   /** The cause, and what to do about it. */
@@ -121,7 +129,15 @@ function look(mesh: MeshHandle): { readonly seen: RiskInputs; readonly logs: rea
   const members = live(mesh)
   const here = new Map(members.map((member) => [member.peer, member]))
   const running = new Map(livePeers(mesh).map((each) => [each.peer, each]))
-  const seen: RiskInputs = { registry, here, running, reach: new Reach(members), nameOf: knownNames(mesh) }
+  const computers = new Map(mesh.members().map(({ peer, description }) => [peer, description.computer]))
+  const seen: RiskInputs = {
+    registry,
+    here,
+    running,
+    computers,
+    reach: new Reach(members),
+    nameOf: knownNames(mesh),
+  }
   const logs: readonly Log[] = [
     {
       key: pointer.key,
@@ -173,7 +189,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   // A mesh set up with one replica is intended. One that has shrunk to a single replica is not.
   if (keeping.length !== 1 || leftReplicas(registry).length > 0)
     return inSentences(
-      [...logs.flatMap((log) => ofLog(log, seen)), ...ofZones(logs, seen), ...ofOwners(seen)],
+      [...logs.flatMap((log) => ofLog(log, seen)), ...ofDomains(logs, seen), ...ofOwners(seen)],
       seen,
     )
   const { peer } = keeping[0]!
@@ -196,7 +212,7 @@ export function obstaclesOf(mesh: MeshHandle, surveyed: SurveyedReplicas): reado
   // A recovery has to seal the journals without actors, too.
   const logs = found.logs.map((log) => (log.what.length > 0 ? log : { ...log, what: ['a recovery'] }))
   // The next peers to stop may be a whole zone, so wait for the spreading. If none is possible, one peer can still stop safely.
-  const spreading = ofZones(logs, seen).filter(({ isPassing }) => isPassing)
+  const spreading = ofDomains(logs, seen).filter(({ isPassing }) => isPassing)
   const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...spreading, ...ofOwners(seen)].filter(
     ({ intended, isPassing, peers }) =>
       !intended && (isPassing || peers.length !== 1 || peers[0] !== machineOf(mesh.self)),
@@ -247,20 +263,22 @@ export function outageOf(mesh: MeshHandle): string | undefined {
 }
 
 function inSentences(findings: readonly RiskFinding[], { nameOf }: RiskInputs): readonly Risk[] {
-  const risks = [...Map.groupBy(findings, ({ why }) => why)].map(([why, alike]): Risk => {
-    const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
-    const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
-    const { zone, intended } = alike[0]!
-    const harm = alike.some(({ mayLoseData }) => mayLoseData)
-      ? 'could destroy the last replica of'
-      : 'would stop'
-    const what = alike.flatMap((finding) => finding.what)
-    return {
-      peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
-      text: `${zone === undefined ? `one more loss${lost}` : `the loss of zone ${zone}`} ${harm} ${listed(what)}: ${why}`,
-      intended,
-    }
-  })
+  const risks = [...Map.groupBy(findings, ({ domain, why }) => `${domain} ${why}`).values()].map(
+    (alike): Risk => {
+      const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
+      const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
+      const { domain, why, intended } = alike[0]!
+      const harm = alike.some(({ mayLoseData }) => mayLoseData)
+        ? 'could destroy the last replica of'
+        : 'would stop'
+      const what = alike.flatMap((finding) => finding.what)
+      return {
+        peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
+        text: `${domain === undefined ? `one more loss${lost}` : `the loss of ${domain}`} ${harm} ${listed(what)}: ${why}`,
+        intended,
+      }
+    },
+  )
   return risks.sort((a, b) => compareIds(a.text, b.text))
 }
 
@@ -303,27 +321,42 @@ function ofLog(log: Log, seen: RiskInputs): readonly RiskFinding[] {
   return [{ peers: needed, mayLoseData, what: log.what, ...whyTooFew(log, sound, seen) }]
 }
 
-/** The logs that break [no-zone-has-majority], although their classes allow peers in three zones. */
-function ofZones(logs: readonly Log[], seen: RiskInputs): readonly RiskFinding[] {
-  const { registry, here, reach, nameOf } = seen
-  const peers = [...registry.peers.values()]
+/**
+ * The logs that break [no-zone-has-majority] or [no-computer-has-majority]. Fewer than three zones promise nothing. But peers
+ * pass for separate machines, so fewer than three computers are a risk, if an intended one.
+ */
+function ofDomains(logs: readonly Log[], seen: RiskInputs): readonly RiskFinding[] {
+  const { registry, here, computers, reach, nameOf } = seen
+  const peers = [...registry.peers.values()].map((entry) => ({
+    ...entry,
+    computer: computers.get(entry.peer),
+  }))
   return logs.flatMap((log) => {
     const { what, replicas, class: spec, isRenewed } = log
-    const zone = majorityZone(replicas, peers)
-    if (zone === undefined || what.length === 0) return []
     const known = peers.filter((peer) => !peer.removed && mayKeep(peer, spec))
-    if (!hasThreeZones(known)) return []
+    const isZone = hasThree(zoneOf, known) && majorityDomain(zoneOf, replicas, peers) !== undefined
+    const domainOf = isZone ? zoneOf : computerOf
+    const crowded = majorityDomain(domainOf, replicas, peers)
+    if (crowded === undefined || what.length === 0) return []
+    const inside = peers.filter((peer) => domainOf(peer) === crowded)
+    const sharing = inside.filter(({ canKeep }) => canKeep).map(({ peer }) => nameOf(peer))
+    const domain = isZone ? `zone ${crowded}` : `the machine of ${listed(sharing)}`
+    const cause = `the majority of their replicas is ${isZone ? `in ${domain}` : 'there'}`
+    const mayLoseData = !isZone && replicas.every(({ peer }) => inside.some((each) => each.peer === peer))
+    const finding = { peers: [], domain, mayLoseData, what }
+    if (!hasThree(domainOf, known))
+      return { ...finding, why: `${cause}. Run peers on three machines`, intended: true }
     const able = known.filter(({ peer, leaving }) => here.has(peer) && !leaving)
     const count = Math.min(replicas.length, what[0] === REGISTRY ? registry.copies : spec.replicas)
     const isPossible = able.length >= count && canSpread(able, count, known)
-    const away = known.filter((peer) => !able.includes(peer) && peer.labels[ZONE] !== zone)
+    const away = known.filter((peer) => !able.includes(peer) && !inside.includes(peer))
     const start =
       away.length > 0 ? `Start ${listed(away.map(({ peer }) => nameOf(peer)))} again, or add` : 'Add'
     const room = adviceOnRoom(log, seen)
-    const remedy = isPossible ? (room ?? 'The mesh is moving replicas') : `${start} a peer in another zone`
-    const why = `the majority of their replicas is in zone ${zone}. ${remedy}`
+    const elsewhere = isZone ? 'in another zone' : 'on another machine'
+    const remedy = isPossible ? (room ?? 'The mesh is moving replicas') : `${start} a peer ${elsewhere}`
     const isPassing = isPossible && isRenewed && !reach.isAnybodyApart && room === undefined
-    return { peers: [], zone, mayLoseData: false, what, why, intended: false, isPassing }
+    return { ...finding, why: `${cause}. ${remedy}`, intended: false, isPassing }
   })
 }
 

@@ -219,6 +219,7 @@ export const samples = [
   { kind: 'roll', journal: log },
   { kind: 'suggest', shard: 'T/a', epoch: 2, to: 'p' },
   { kind: 'vote', store: 's', n: 2, for: { peer, store: 's', n: 1 } },
+  { kind: 'revision', boot, n: 3 },
   { kind: 'survey', id: 3 },
   {
     kind: 'surveyed',
