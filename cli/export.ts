@@ -1,7 +1,7 @@
 // `mesh export`: writes the change feed of a type as JSON lines, or the stored state of one actor.
 
 import { StringDecoder } from 'node:string_decoder'
-import type { ExportEnd } from '../node/modules/past/backup/export.ts'
+import type { ExportEnd } from '../node/modules/queries/index.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'

@@ -8,6 +8,7 @@ import { CodedError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MESH } from '../driver/mesh-handle.ts'
 import { fileOf } from '../kernel/type/class-origins.ts'
+import { exportOf } from '../modules/queries/feed/export.ts'
 import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
@@ -109,7 +110,7 @@ export class DirectoryHolder {
       peer,
       fileOf(options.actors ?? {}),
       (...backup) => runningRows(peer.runtime.parts, ...backup),
-      (type, since) => peer.runtime.past.backups.export(type, since),
+      (type, since) => exportOf(peer.runtime.past.backups, type, since),
     )
     try {
       this.#server = await serveNode(dataDir, routes, (socket) => this.accept(socket))

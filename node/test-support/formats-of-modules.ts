@@ -9,6 +9,7 @@ export { encodeEntries, shapeOf } from '../modules/queries/rows/index-entries.ts
 export { rankedHosts } from '../modules/queries/rows/index-hosts.ts'
 export { partsIn, sortable } from '../modules/queries/rows/index-keys.ts'
 export { placementOf } from '../modules/queries/unique/arbiter.ts'
+export { subjectOf } from '../modules/rechecks/recheck-log.ts'
 export { digestOfValue } from '../modules/watches/values.ts'
 export { readWatchFrame } from '../modules/watches/watch-frames.ts'
 export { keyOfStep } from '../modules/workflows/attempt.ts'

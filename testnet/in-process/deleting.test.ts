@@ -20,11 +20,11 @@ class User extends Actor<{ ends: string[] }> {
   open(isRefused = false): void {
     if (isRefused) throw new Error('refused')
   }
-  ends(): string[] {
+  ends(_secret?: string): string[] {
     return this.state.ends
   }
   async tell(name: string): Promise<void> {
-    await this.context.actor(User, name).send.ends()
+    await this.context.actor(User, name).send.ends('private')
   }
   async ask(name: string): Promise<void> {
     await this.context.actor(User, name).ends()
@@ -39,7 +39,7 @@ async function stage(...names: string[]) {
   return { mesh, node: mesh.node, user }
 }
 
-test('a send to a deleted actor is only reported, and every other NOT_FOUND leaves a letter', async () => {
+test('a send to a deleted actor leaves a letter without its arguments, and every other NOT_FOUND a whole one', async () => {
   const { mesh, node, user } = await stage('deleted', 'sender')
   const failed: string[] = []
   node.on('send:failed', ({ name }) => failed.push(name))
@@ -47,14 +47,19 @@ test('a send to a deleted actor is only reported, and every other NOT_FOUND leav
   await node.deleteActor(User, 'deleted')
   await expect(user('refused').open(true)).rejects.toThrow('refused')
   for (const name of ['deleted', 'never', 'refused']) {
-    await user(name).send.ends()
+    await user(name).send.ends('private')
     await user('sender').tell(name)
   }
   await user('sender').send.ask('deleted')
   await mesh.advance('5 seconds')
-  const kept = ['never', 'never', 'refused', 'refused', 'sender']
-  expect(failed.sort()).toEqual(['deleted', 'deleted', ...kept])
-  expect((await node.admin.deadLetters.list()).map(({ name }) => name).sort()).toEqual(kept)
+  const kept = ['deleted', 'deleted', 'never', 'never', 'refused', 'refused', 'sender']
+  expect(failed.sort()).toEqual(kept)
+  const letters = await node.admin.deadLetters.list()
+  expect(letters.map(({ name }) => name).sort()).toEqual(kept)
+  const erased = letters.filter(({ code }) => code === 'ERASED')
+  expect(erased.map(({ name, method }) => `${name}.${method}`)).toEqual(['deleted.ends', 'deleted.ends'])
+  expect(JSON.stringify(erased)).not.toContain('private')
+  expect(JSON.stringify(letters)).toContain('private')
 })
 
 test.each(['deleted', 'unused'])(

@@ -137,7 +137,7 @@ test.each(['keep', 'keepInRead', 'storeNewDue'] as const)(
     await trainer.count()
     await trainer[keep]()
     await expect(trainer.postpone()).rejects.toThrow(
-      'a Date of the state was changed after its call had ended',
+      'a Date, Map or Set of the state was changed after its call had ended',
     )
     expect(await trainer.storeDue()).toEqual([new Date(0), true])
   },
@@ -174,7 +174,7 @@ test.each<[string, (shop: Shop) => unknown]>([
     const keeper = await actorOf(Keeper)
     await expect(keeper.changeFirst()).rejects.toMatchObject({
       code: 'BAD_STATE_CHANGE',
-      message: expect.stringContaining('the state that a constructor has set'),
+      message: expect.stringContaining('a constructor or an earlier call has put'),
     })
     await keeper.changeStored()
   },
@@ -287,4 +287,57 @@ test('[state-is-a-tree] holds for a turn of a workflow, which freezes what it st
   await match.begin()
   await mesh.advance(1000)
   expect(await match.outcome()).toContain(IN_TWO_PLACES)
+})
+
+test.each<[string, () => object, (kept: never) => unknown]>([
+  ['an object', () => ({ n: 0 }), (kept: { n: number }) => kept.n++],
+  ['a part of an object', () => ({ rows: [[0]] }), (kept: { rows: number[][] }) => kept.rows[0]!.push(1)],
+  ['a list', () => [], (kept: number[]) => kept.push(1)],
+  ['a Map', () => new Map(), (kept: Map<number, number>) => kept.set(1, 1)],
+  ['a Set', () => new Set(), (kept: Set<number>) => kept.add(1)],
+])('[stored-object-is-frozen] %s that a method stores and keeps refuses changes', async (_, make, change) => {
+  class Keeper extends Actor {
+    override state = { stored: {} as object }
+    #kept = {}
+    store(isCopy: boolean) {
+      this.#kept = make()
+      this.state.stored = isCopy ? snapshot(this.#kept) : this.#kept
+    }
+    change(isThroughState = false) {
+      change((isThroughState ? this.state.stored : this.#kept) as never)
+    }
+  }
+  const keeper = await actorOf(Keeper)
+  await keeper.store(false)
+  await expect(keeper.change()).rejects.toMatchObject({
+    code: 'BAD_STATE_CHANGE',
+    message: expect.stringContaining('snapshot(value)'),
+  })
+  await keeper.change(true)
+  await keeper.store(true)
+  await keeper.change()
+})
+
+test('[late-change-is-loud] a class with getState that changes after its method fails the next call', async () => {
+  const late = Promise.withResolvers<void>()
+  class Tally extends Actor {
+    #count = 0
+    getState() {
+      return { count: this.#count }
+    }
+    setState({ count }: { count: number }) {
+      this.#count = count
+    }
+    addLater() {
+      void late.promise.then(() => this.#count++)
+    }
+    add() {
+      return ++this.#count
+    }
+  }
+  const tally = await actorOf(Tally)
+  await tally.addLater()
+  late.resolve()
+  await expect(tally.add()).rejects.toMatchObject({ code: 'BAD_STATE_CHANGE', executed: 'no' })
+  expect(await tally.add()).toBe(1)
 })

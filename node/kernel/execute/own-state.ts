@@ -60,8 +60,12 @@ export class OwnCallState implements CallState {
   checkUnchanged(): void {
     let patch: Patch | undefined
     try {
-      patch = this.#patchTo(stateOf(this.#type, this.#actor))
-    } catch {} // The method may repair what keeps `getState` from working.
+      const present = stateOf(this.#type, this.#actor)
+      patch = this.#patchTo(present)
+      if (patch !== undefined) checkUser(present, 'state')
+    } catch {
+      return // The method may repair what keeps `getState` from working. Otherwise its end says what that is.
+    }
     if (patch === undefined) return
     throw new MeshError(
       'BAD_STATE_CHANGE',

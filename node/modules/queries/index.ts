@@ -1,5 +1,6 @@
 // What code outside node/ may use of queries. The test mesh checks classes before it has a peer, and the simulator drops claims.
 
+export type { ExportEnd } from './feed/export.ts'
 export type { UnreadyType } from './migration/trials.ts'
 export { CLAIM, MOST_PREFIXES, MOST_ROWS } from './query-requests.ts'
 export type { ReplicaStatus } from './replica/index-service.ts'

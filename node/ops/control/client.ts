@@ -2,7 +2,7 @@
 
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
-import type { ExportEnd } from '../../modules/past/backup/export.ts'
+import type { ExportEnd } from '../../modules/queries/feed/export.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
 import { parseAround } from './json-bytes.ts'
 import type { AnswerOf, ControlRoute, RequestOf } from './routes.ts'

@@ -3,7 +3,7 @@
 import { flag, list, optional, text, where } from '../../../checkpoint/shapes.ts'
 import type { Change } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
-import type { ExportEnd, ExportSince } from '../../modules/past/backup/export.ts'
+import type { ExportEnd, ExportSince } from '../../modules/queries/feed/export.ts'
 import { isList, itemsIn, parseAround } from './json-bytes.ts'
 import { fromLine, toLine } from './lines.ts'
 import { route, routeInPieces, stream } from './serve.ts'

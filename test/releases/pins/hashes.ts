@@ -26,7 +26,6 @@ import { outboxFor, type Target } from '../../../node/kernel/call/target.ts'
 import { nameOfAttempt } from '../../../node/kernel/messages/transaction-frames.ts'
 import { seedOfAlarm } from '../../../node/kernel/task-queue/alarms.ts'
 import * as reserved from '../../../node/kernel/type/reserved.ts'
-import { subjectOf } from '../../../node/modules/rechecks/recheck-log.ts'
 import { PEER_PROTOCOL } from '../../../node/net/transport/handshake.ts'
 import { markOf, SigningKey, serviceTagOf } from '../../../node/net/transport/secret.ts'
 import { attachedDoor } from '../../../node/net/trust/authorizer.ts'
@@ -98,7 +97,7 @@ export const HASHES: Formats = {
   'group of a dead letter': result(alarmOf),
   'ID of a connection': result(modules.idOfConnection),
   'digest of a watched value': result(modules.digestOfValue),
-  'subject of a recheck': result(subjectOf),
+  'subject of a recheck': result(modules.subjectOf),
   'index key': { write: (key) => modules.sortable(key, 'a key'), read: modules.partsIn },
   'index entries': result(modules.encodeEntries),
   'shape of a state': result(modules.shapeOf),

@@ -9,13 +9,11 @@ import { livingIn } from '../../../../mesh/registry/shard-table.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { BackupOptions, BackupOutcome } from '../../../api/admin.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
-import type { Change } from '../../../api/indexes.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import type { RestoreActorsOptions, RestoredActors } from '../../../api/restoring.ts'
 import { requestType } from '../../../driver/mesh-handle.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { isCounted } from '../../../kernel/type/reserved.ts'
-import { checkKnown } from '../../queries/feed/changes.ts'
 import { keyIn } from '../archive/archive-key.ts'
 import { userErrorOf } from '../archive/archive-reader.ts'
 import { hostsAndKeepers } from '../archive/archiver.ts'
@@ -24,7 +22,7 @@ import { writeMoment } from '../archive/moment-file.ts'
 import { type BlockStream, wholeBlocksOf } from '../archive/terms.ts'
 import type { PastParts } from '../parts.ts'
 import { BackupFilter } from './backup-filter.ts'
-import { type ExportEnd, type ExportSince, exportOf } from './export.ts'
+import type { PastActors } from './past-actors.ts'
 import { PastSources } from './past-sources.ts'
 import { patiently, presentMoment, serveFlushes } from './present.ts'
 import { type RestoringParts, restoreActors } from './restore-actors.ts'
@@ -112,17 +110,19 @@ export class Backups {
     return restoreActors(this.#init, type, options)
   }
 
-  /** The states of a type as of now, or only those that have changed since a cursor. */
-  async *export(type: string, since?: ExportSince): AsyncGenerator<Change | ExportEnd> {
+  /** What `read` makes of a type's actors as of now. Their journals are kept meanwhile. */
+  async *export<Item>(
+    type: string,
+    read: (parts: PastParts, present: PastActors) => AsyncIterable<Item>,
+  ): AsyncGenerator<Item> {
     const parts = this.#init
     checkHost(parts.mesh, 'an export')
     await parts.mesh.catchUp()
-    checkKnown(parts, type)
     const lease = new JournalLease(parts)
     try {
       await lease.renew()
       const present = await new PastSources(parts, parts.openArchive).present(type)
-      for await (const item of exportOf(parts, type, present, since)) {
+      for await (const item of read(parts, present)) {
         void lease.renew()
         yield item
       }

@@ -104,6 +104,7 @@ export async function restoreActors(
   options: RestoreActorsOptions,
 ): Promise<RestoredActors> {
   const { mesh } = parts
+  parts.checkOpen()
   checkHost(mesh, 'restoring actors')
   checkOptions(options, OPTIONS, 'options')
   checkDefined(

@@ -11,12 +11,14 @@ import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import type { Change } from '../../../api/indexes.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { argumentsIn } from '../../../kernel/call/target.ts'
-import { eraOf, NOTHING, offsetOf, textOfCursor } from '../../queries/feed/cursor.ts'
-import type { JournalCut } from '../../queries/query-requests.ts'
+import { lengthOf, type Moment } from '../../past/archive/moment.ts'
+import type { Backups } from '../../past/backup/backup.ts'
+import { type ActorBlocks, inBatches, namesIn, type PastActors } from '../../past/backup/past-actors.ts'
+import type { PastParts } from '../../past/parts.ts'
 import { workflowsIn } from '../../workflows/workflow-table.ts'
-import { lengthOf, type Moment } from '../archive/moment.ts'
-import type { PastParts } from '../parts.ts'
-import { type ActorBlocks, inBatches, namesIn, type PastActors } from './past-actors.ts'
+import type { JournalCut } from '../query-requests.ts'
+import { checkKnown } from './changes.ts'
+import { eraOf, NOTHING, offsetOf, textOfCursor } from './cursor.ts'
 
 /** The stored work of actors, which their states do not include. */
 export interface LeftBehind {
@@ -44,12 +46,21 @@ export interface ExportSince {
 
 const LOCATED_AT_ONCE = 256
 
-export async function* exportOf(
+/** With `since`, only the states that have changed. */
+export const exportOf = (
+  backups: Backups,
+  type: string,
+  since?: ExportSince,
+): AsyncIterable<Change | ExportEnd> =>
+  backups.export(type, (parts, present) => statesIn(parts, type, present, since))
+
+async function* statesIn(
   parts: PastParts,
   type: string,
   present: PastActors,
   since: ExportSince | undefined,
 ): AsyncGenerator<Change | ExportEnd> {
+  checkKnown(parts, type)
   const { moment } = present
   const era = eraOf(moment.registry, type)
   const cut = cutOf(moment, registryOf(parts.mesh))
