@@ -325,7 +325,7 @@ test('[late-change-is-loud] a class with getState that changes after its method 
     getState() {
       return { count: this.#count }
     }
-    setState({ count }: { count: number }) {
+    loadState({ count }: { count: number }) {
       this.#count = count
     }
     addLater() {
