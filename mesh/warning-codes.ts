@@ -13,7 +13,7 @@ export const WARNINGS = {
   ARCHIVE_LACKS: 'the newest restore point, or the one that was just restored, lacks changes of some types',
   ARCHIVE_NOT_CLEANED: 'expired objects cannot be deleted from the archive. The upload goes on',
   ARCHIVE_TAKEN_OVER: 'another mesh owns the archive now, so this one takes no writes',
-  AT_RISK: 'the loss of one more peer, or of a zone, would stop actors or lose data',
+  AT_RISK: 'the loss of one more peer, or of a zone or machine, would stop actors or lose data',
   BACKLOG: "compaction or the inventory of journals is so far behind that it takes half of this peer's time",
   BAD_MESSAGE: 'a peer sent a message that makes no sense, and it was dropped',
   BAD_PROOF: 'a peer sent blocks of a log that do not verify',
@@ -50,10 +50,10 @@ export const WARNINGS = {
   NOT_READY: 'calls have waited for over 5 s because their actor cannot be loaded',
   NOT_SAVED: "calls have waited for over 5 s for their actor's replicas",
   OLDER_DISK:
-    "this peer's data directory is older than the one that the mesh knows, as after restoring a copy",
+    "this peer's data directory is older than the one that the mesh knows, as after restoring a copy or a volume snapshot",
   ONE_RELAY: 'peers [behind routers](../operating/networks.md) depend on a single relay',
   OTHER_MESH: 'a peer was refused because it belongs to another mesh',
-  PAUSED: 'the mesh was restored, and its alarms, jobs and workflows wait for `mesh resume`',
+  PAUSED: 'the mesh was restored, and its sends, alarms, jobs, workflows and half-done calls wait for `mesh resume`',
   PEER_BUSY:
     'another peer, or the holder of this data directory, does not answer, although its process exists',
   REFUSED: 'a peer is still being refused, after `FORKED` or `OTHER_MESH`',

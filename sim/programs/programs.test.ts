@@ -267,6 +267,8 @@ test('the oracle notices a lost call, a repeated call, a lost send and a second 
   expect(kindsOf(outcome)).toEqual(['a payment is made with two keys'])
 })
 
-test.each(Object.values(EXCUSES))('the guarantees state the limit "%s"', (words) => {
-  expect(readFileSync(new URL('../../docs/guarantees.md', import.meta.url), 'utf8')).toContain(words)
+test.each(Object.values(EXCUSES))('the manual states the limit "%s"', (words) => {
+  const pages = ['guarantees', 'guide/calls', 'guide/sends-and-alarms']
+  const texts = pages.map((page) => readFileSync(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8'))
+  expect(texts.some((text) => text.includes(words))).toBe(true)
 })
