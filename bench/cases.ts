@@ -1,6 +1,7 @@
 // All cases, in the order in which they run. Another file's case needs one line here. A program that prints its own
 // metrics is added with `program(name, about, [its path])`.
 
+import { accessChecks } from './cases/access-checks.ts'
 import { calls } from './cases/calls.ts'
 import { checkpoints } from './cases/checkpoints.ts'
 import { cores } from './cases/cores.ts'
@@ -51,6 +52,7 @@ export const allCases = (
   watchers,
   live(dayOptions.hostFlags),
   liveLists,
+  accessChecks,
   workflows,
   indexes(dayOptions.size),
   favourites,

@@ -6,7 +6,13 @@ import * as fc from 'fast-check'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { endsOf, pair, Relation, removePairs } from './relation.ts'
 
-class Favourite extends Relation {}
+let blocked = Promise.withResolvers<void>()
+
+class Favourite extends Relation {
+  block() {
+    return blocked.promise
+  }
+}
 
 class Article extends Actor {
   static readonly options = {
@@ -143,12 +149,16 @@ test('all pairs of a deleted end go, also if every peer crashes meanwhile', asyn
 
 test('removePairs spares the pairs that are added while it runs', async () => {
   const { mesh, node, of, left } = await stage()
-  await Promise.all(users(1100).map((user) => of(user, 'tea').add()))
+  await node.actor(Article, 'tea').write()
+  await Promise.all([of('bob', 'tea').add(), ...users(1100).map((user) => of(user, 'tea').add())])
+  blocked = Promise.withResolvers()
+  const slow = of('bob', 'tea').block()
   await node.actor(Article, 'tea').delete()
-  while (await of(users(1100).toSorted()[0]!, 'tea').has()) await mesh.advance(1)
-  await mesh.advance(2)
+  await mesh.advance(10)
   await of('zoe', 'tea').add()
   expect(await node.hasActor(Article, 'tea')).toBe(true)
+  blocked.resolve()
+  await slow
   await mesh.advance('1 minute')
   expect(await left()).toEqual(['zoe:tea'])
 })

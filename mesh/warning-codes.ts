@@ -53,7 +53,8 @@ export const WARNINGS = {
     "this peer's data directory is older than the one that the mesh knows, as after restoring a copy or a volume snapshot",
   ONE_RELAY: 'peers [behind routers](../operating/networks.md) depend on a single relay',
   OTHER_MESH: 'a peer was refused because it belongs to another mesh',
-  PAUSED: 'the mesh was restored, and its sends, alarms, jobs, workflows and half-done calls wait for `mesh resume`',
+  PAUSED:
+    'the mesh was restored, and its sends, alarms, jobs, workflows and half-done calls wait for `mesh resume`',
   PEER_BUSY:
     'another peer, or the holder of this data directory, does not answer, although its process exists',
   REFUSED: 'a peer is still being refused, after `FORKED` or `OTHER_MESH`',

@@ -10,7 +10,8 @@ export const EXCUSES = {
   'key of app and method': 'between a keyed call of the app and one of a method',
   'node after a throw': 'A retry repeats what a branch does through the node after its method has thrown',
   'equal calls': 'Equal calls of parallel branches can swap answers if the timing changes',
-  'restored copy': 'can split transactions and repeat work: a rescue, `force`, `--moved`, or resuming a restored mesh',
+  'restored copy':
+    'can split transactions and repeat work: a rescue, `force`, `--moved`, or resuming a restored mesh',
 } as const
 
 export type Excuse = keyof typeof EXCUSES

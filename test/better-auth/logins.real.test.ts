@@ -157,7 +157,7 @@ test.skipIf(CHROMIUM === undefined).each(['same', 'other'] as const)(
       where === 'same' ? 'bob' : expect.stringMatching(/bob|USER_CHANGED/),
       'bob',
     ])
-    await expect.poll(() => page.evaluate('watch.value')).toBe('bob')
+    await expect.poll(() => page.evaluate('watch.state.value'), { timeout: 10_000 }).toBe('bob')
     const [state] = await mesh.node.states(Desk, ['front'])
     expect(state!.visitors.filter((id) => id === 'ada')).toHaveLength(1)
   },

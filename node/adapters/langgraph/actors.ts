@@ -211,7 +211,7 @@ export class LangGraphThread extends Actor<ThreadState> {
         'BAD_STATE_CHANGE',
         'this run ends, because its thread was deleted or changed by another. Make all runs of a thread in one actor, where they take turns',
       )
-    if (reliesOn !== undefined && reliesOn !== this.state.generation) return undefined
+    if (reliesOn !== undefined && reliesOn !== this.state.generation) return void this.#planSweep() // Leaves no empty thread.
     this.state.generation ??= this.context.randomUUID()
     const { generation } = this.state
     await Promise.all(

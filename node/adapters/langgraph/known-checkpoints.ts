@@ -40,6 +40,10 @@ export class KnownCheckpoints {
     }
   }
 
+  forgetLast(thread: string): void {
+    this.#known.delete(JSON.stringify([thread, '']))
+  }
+
   /** The writes of a task can come before their checkpoint. */
   conversationOf(address: Address): Conversation {
     const last = { ...address, id: '' }

@@ -101,6 +101,9 @@ export class MeshSaver extends BaseCheckpointSaver {
       })
       return this.#tuple(found)
     }
+    // A new conversation may begin. But behind a write of the last one, LangGraph may have queued more checkpoints.
+    const last = this.#known.get({ thread, id: '' })?.conversation
+    if (namespace === '' && last && !this.#threads.isWriting(last)) this.#known.forgetLast(thread)
     return undefined
   }
 
@@ -154,7 +157,7 @@ export class MeshSaver extends BaseCheckpointSaver {
     return configOf(address)
   }
 
-  /** Finds the conversation of a new checkpoint, and its rank. The first checkpoint of a subgraph follows one of the graph above. */
+  /** Finds the conversation of a new checkpoint, and its rank. The first checkpoint of a subgraph follows one of the graph above, which may come later. */
   async #place(
     address: Address,
     parent: string | undefined,
@@ -162,8 +165,10 @@ export class MeshSaver extends BaseCheckpointSaver {
   ): Promise<KnownCheckpoint> {
     const known = (id: string | undefined) => (id ? this.#known.get({ ...address, id }) : undefined)
     const [before, same] = [known(parent), known(address.id)]
-    const { conversation = { generation: undefined } } =
-      before ?? Object.values(parents).map(known).find(Boolean) ?? {}
+    const above = Object.values(parents)
+    const conversation =
+      (before ?? above.map(known).find(Boolean))?.conversation ??
+      (above.length > 0 ? this.#known.conversationOf(address) : { generation: undefined })
     if (same?.conversation === conversation) return same
     const wasNewest = before?.isNewest
     if (before) before.isNewest = false

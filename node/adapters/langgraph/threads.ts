@@ -85,6 +85,10 @@ export class GraphThreads {
     this.#node = node
   }
 
+  isWriting(writer: Writer): boolean {
+    return this.#waiting.has(writer)
+  }
+
   /** Writes that come while one of their thread is under way go together. Thousands of parallel tasks would time out otherwise. */
   write(record: ThreadRecord, chunks: ChunkSet, writer: Writer): Promise<void> {
     const isIdle = !this.#waiting.has(writer)

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { realPause } from '../../ports/real-world.ts'
@@ -115,6 +115,15 @@ describe('a WebSocket of a gateway', () => {
     expect([await ada.next(), await ada.next()]).toMatchObject([{ kind: 'welcome' }, { kind: 'renew' }])
     ada.send({ kind: 'hello', session: SESSION, token: 'bob' })
     expect(await ada.next()).toMatchObject(problem('closing', 'UNAUTHENTICATED'))
+  })
+
+  it('is asked for its token again within 30 seconds by default', async () => {
+    const { signIn } = await served({})
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true })
+    onTestFinished(() => void vi.useRealTimers())
+    const ada = await signIn()
+    vi.advanceTimersByTime(25_000)
+    expect((await ada.next()).kind).toBe('renew')
   })
 
   it('is refused for a foreign origin, another protocol, no user, and a user with too many', async () => {
