@@ -11,6 +11,7 @@ export { ActorError, MeshError, PublicError } from '../../api/errors.ts'
 export { snapshot } from '../../api/snapshot.ts'
 export { pool } from '../pools/pool.ts'
 export { PoolWorker } from '../pools/worker.ts'
+export { LoginCheck } from '../rechecks/login-check.ts'
 
 /** A module may start a node when it is loaded in the peer, but not in an actor's worker. */
 const onlyOutside = (name: string) => async (): Promise<never> => {
