@@ -57,7 +57,8 @@ export const findCommand: CommandSpec = {
       run.print(counted, () => `${counted.count}\n`)
     } else {
       const page = await client.send('POST /v1/index/page', { ...range, reverse, limit, after })
-      run.print({ rows: page.rows, next: page.next }, () => textOf(index.type, page, verbose))
+      const { rows, next, incomplete } = page
+      run.print({ rows, next, ...(incomplete && { incomplete }) }, () => textOf(index.type, page, verbose))
     }
     await run.io.flushed()
     return undefined

@@ -160,7 +160,7 @@ export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly rows: readonly IndexRow<Key, Value>[]
   /** Undefined on the last page. It contains the last row's key and name, and any peer takes it, until a release changes keys of the index. */
   readonly next: string | undefined
-  /** Only while some actor's migration or index function fails: its rows may be missing or old. `status()` names it. */
+  /** Only while some actor's migration or index function fails: its rows may be missing or old. Also if rows of this page share a unique value. `status()` names the actors. */
   readonly incomplete?: true
 }
 
@@ -219,9 +219,9 @@ export interface IndexRef<Key = IndexKey, Value = unknown, State = unknown> {
   /** Each row also has the state of its actor, as {@link StatesOf} reads it. The two fit each other, also during changes. */
   page(query: IndexQuery<Key> & { readonly states: true }): Promise<StatesPage<Key, Value, State>>
   page(query?: IndexQuery<Key>): Promise<IndexPage<Key, Value>>
-  /** The first row whose key is this one, or begins with it. */
+  /** The first row whose key is this one, or begins with it. Rejects with INDEX_NOT_READY if a failed actor or a duplicate could make the answer wrong. */
   get(key: Key): Promise<IndexRow<Key, Value> | undefined>
-  /** Costs the same for any number of rows, except for the first count of a large prefix. With bounds, it reads each row. */
+  /** Costs the same for any number of rows, except for the first count of a large prefix. With bounds, it reads each row. Rejects with INDEX_NOT_READY while an actor has failed. */
   count(range?: IndexRange<Key>): Promise<number>
   /**
    * Several counts in one request.

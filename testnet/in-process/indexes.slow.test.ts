@@ -257,7 +257,7 @@ describe('an index', () => {
     }
     const { mesh, set, mine } = await stage(3, { Ticket: Plain })
     await mesh.deploy({ actors: { Ticket: Strict } })
-    expect(await mine.count()).toBe(2)
+    expect(await mine.page()).toMatchObject({ rows: { length: 2 }, incomplete: true })
     expect(await mine.status()).toMatchObject({
       failed: 1,
       failures: [{ name: 't0', why: expect.stringContaining('NaN') }],

@@ -139,7 +139,10 @@ describe.each([1, 3])('on %i peers', (peers) => {
     ])
     expect(unfit[0]!.why).toMatch(/made state.cents NaN.*mesh import --replace Account/)
     expect(await codeOf(call('odd', 'all'))).toBe('ACTOR_UNAVAILABLE')
-    expect(await emails().get('odd@x')).toMatchObject({ name: 'odd' })
+    expect(await emails().page({ prefix: ['odd@x'] })).toMatchObject({
+      rows: [{ name: 'odd' }],
+      incomplete: true,
+    })
     expect(await emails().status()).toMatchObject({ ready: true, rows: 22, failed: 2 })
     expect([
       await codeOf(call('new', 'open', 'odd@x', 1)),

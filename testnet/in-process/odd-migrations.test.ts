@@ -100,7 +100,7 @@ test('an old state without a host stops no index and no feed, and is converted w
   await mesh.restart(0, { actors: { Account: New }, resources: { gpu: 2 } })
   expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
   await mesh.advance(5000)
-  expect(await mesh.node.index(New, 'email').count()).toBe(3)
+  expect(await mesh.node.index(New, 'email').page()).toMatchObject({ rows: { length: 3 }, incomplete: true })
   const names = await fed(mesh, New)
   expect(names).toHaveLength(2)
 

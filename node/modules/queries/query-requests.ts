@@ -33,6 +33,8 @@ export const NAMES_PER_BATCH = 128
 /** Names in one {@link STATES} of a scan that somebody waits for. A request costs as much as dozens of small states. */
 export const NAMES_PER_BULK = 8 * NAMES_PER_BATCH
 export const MOST_ROWS = 1000
+/** The most shared keys that the status of a unique index lists. */
+export const MOST_DUPLICATES = 100
 /** The most prefixes of one query. Each costs a read of the table. */
 export const MOST_PREFIXES = 1000
 

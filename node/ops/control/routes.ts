@@ -100,13 +100,15 @@ export const controlRoutes = (
   'POST /v1/index/page': route(
     { ...range, reverse: optional(flag), limit: optional(positive), after: optional(filled) },
     async ({ type, index, reverse, limit, after, ...keys }) => {
-      const { rows, next } = await node.index(type, index).page({ ...rangeOf(keys), reverse, limit, after })
+      const { rows, ...page } = await node
+        .index(type, index)
+        .page({ ...rangeOf(keys), reverse, limit, after })
       const tagged = rows.map(({ name, key, value }) => ({
         name,
         key: toTagged(key),
         ...(value !== undefined && { value: toTagged(value) }),
       }))
-      return { rows: tagged, columns: columnsOf(rows), next }
+      return { rows: tagged, columns: columnsOf(rows), ...page }
     },
   ),
 

@@ -198,7 +198,10 @@ const PAGE = {
   properties: {
     rows: { type: 'array', items: ROW },
     next: { type: 'string', description: 'The last page has none.' },
-    incomplete: { const: true, description: 'Only while the rows of some actor may be missing or old.' },
+    incomplete: {
+      const: true,
+      description: 'Only while the rows of some actor may be missing or old, or share a unique value.',
+    },
   },
 }
 

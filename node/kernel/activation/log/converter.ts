@@ -128,12 +128,14 @@ export class Converter {
     if (log.absence !== undefined || (next.state === log.state && next.version === log.version))
       return undefined
     const actor = { entry: this.#log.entry, info: this.#info, services: this.#services }
-    const before = next.version === log.version ? log.state : 'unreadable'
-    let claims: readonly KeyClaim[] = []
+    const claimsSince = (before: object | 'unreadable'): readonly KeyClaim[] =>
+      claimsFor(actor, startOf(actor.entry.key), { before, after: next.state, isOfHook: true })
+    let claims: readonly KeyClaim[]
     try {
-      claims = claimsFor(actor, startOf(actor.entry.key), { before, after: next.state, isOfHook: true })
+      claims = claimsSince(next.version === log.version ? log.state : 'unreadable')
     } catch (error) {
-      if (!hasCode(error, 'BAD_INPUT')) throw error // An index function fails, which that index shows.
+      if (!hasCode(error, 'BAD_INPUT')) throw error
+      claims = claimsSince('unreadable') // One index function fails, which that index shows. The others still claim.
     }
     const claiming = takeClaims(claims, { isWanted, isPatient: true, isConversion: true })
     if (claiming === undefined) return undefined
@@ -142,7 +144,7 @@ export class Converter {
       .catch((error: unknown) => {
         if (!hasCode(error, 'TAKEN')) throw error
         throw new UnfitState(
-          `its converted state would have a value that another ${this.#info.name} has in the unique index ${error.index}. Change or delete that other actor, or repair this state with "mesh export" and "mesh import --replace"`,
+          `its converted state would have a value that another ${this.#info.name} has in the unique index ${error.index}. Change or delete that other actor, or repair this state with "mesh export" and "mesh import --replace". If the migration swaps values, give the index a new name`,
         )
       })
       .finally(() => this.#claims--)

@@ -1,5 +1,6 @@
 // The reference to an index that an app gets. It checks each query, and turns it into a selection of sortable texts.
 
+import { isDeepStrictEqual } from 'node:util'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { tuple } from '../../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../../api/actor.ts'
@@ -10,6 +11,7 @@ import type {
   IndexQuery,
   IndexRange,
   IndexRef,
+  IndexRow,
   IndexStatus,
   KeyPart,
   QueryOptions,
@@ -21,7 +23,7 @@ import type { ActorTypes } from '../../../kernel/type/known-types.ts'
 import { refuseReserved } from '../../../kernel/type/reserved.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import type { RowPosition, Selection } from '../query-requests.ts'
-import { MOST_PREFIXES, MOST_ROWS, orderNames, position } from '../query-requests.ts'
+import { MOST_DUPLICATES, MOST_PREFIXES, MOST_ROWS, orderNames, position } from '../query-requests.ts'
 import { BEYOND, type PartType, partsOf, sortable, spanOf, typeOfPart } from '../rows/index-keys.ts'
 import { indexesOf } from '../rows/indexes.ts'
 import { earlier, later } from '../rows/selection.ts'
@@ -95,7 +97,9 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
       const prefix = partsOf(key) as readonly KeyPart[]
       if (prefix.length === 0) throw new MeshError('BAD_INPUT', 'get needs a key, and the list is empty')
       // Ask for two rows, so that the replica notices a unique value that is just changing hands.
-      return (await page({ prefix, limit: 2 })).rows[0]
+      const { rows, incomplete } = await page({ prefix, limit: 2 })
+      if (incomplete) checkFirstRow(rows, await invoke.status(options))
+      return rows[0]
     },
     count: async (range = {}) => (await invoke.select(countOf(range), options)) as number,
     counts: async (query = {}) => (await invoke.select(countsOf(query), options)) as CountsPage,
@@ -115,6 +119,25 @@ export function makeIndexRef(invoke: InvokeIndex, options: QueryOptions = {}): I
       return makeIndexRef(invoke, { ...options, ...more })
     },
   }
+}
+
+/** Throws INDEX_NOT_READY if the first row of an incomplete page may be the wrong answer of `get` [incomplete-is-said]. */
+function checkFirstRow([first, second]: readonly IndexRow[], status: IndexStatus): void {
+  const { failed = 0, failures = [], duplicates = [] } = status
+  const isListed = duplicates.some((names) => names.includes(first?.name ?? ''))
+  const isShared = second !== undefined && isDeepStrictEqual(first?.key, second.key)
+  if (isShared && (isListed || duplicates.length === MOST_DUPLICATES))
+    throw new MeshError(
+      'INDEX_NOT_READY',
+      'several actors share that value of a unique index. Change or delete all but one: "page" and the status of the index list them',
+    )
+  const isSound = first && failures.length === failed && failures.every(({ name }) => name !== first.name)
+  // Without a failure, the page was read just before a repair, and may lack the repaired actor.
+  if (!isSound)
+    throw new MeshError(
+      'INDEX_NOT_READY',
+      'that key may belong to an actor whose rows cannot be made. The status of the index lists such actors: deploy a class that can read their states, or repair or delete them. "page" gives the rows anyway',
+    )
 }
 
 type SelectionRange = Pick<Selection, 'prefixes' | 'from' | 'to' | 'types'>

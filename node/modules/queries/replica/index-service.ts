@@ -6,11 +6,12 @@
 // - [one-function-per-claim] A unique key is free only if all rows are from the definition that has made the key.
 // - [unknown-key-may-be-any] Nor is a key free while a failed actor's keys are unknown: its rows are from another definition, or
 //   its unfit state has no rows, or has changed since they were made. Other actors take no values until that actor is repaired.
-// - [incomplete-is-said] While any actor has failed, its rows may belong anywhere. So each page says `incomplete`, and a transaction
-//   can rely on no range. Neither can it while rows are from another definition.
+// - [incomplete-is-said] While any actor has failed, its rows may belong anywhere. So each page says `incomplete`, a plain count
+//   is refused, and a transaction can rely on no range. Neither can a transaction while rows are from another definition.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
-// - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log.
+// - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log, and a page that
+//   shows them says `incomplete`.
 // - [large-pages-take-turns] Queries read only so many bytes of rows at a time, and a waiting watch holds none.
 
 import { hash } from 'node:crypto'
@@ -32,6 +33,7 @@ import type { Selection } from '../query-requests.ts'
 import {
   CLAIM,
   type ClaimRequest,
+  MOST_DUPLICATES,
   MOST_ROWS,
   type NamesByKey,
   QUERY,
@@ -69,7 +71,7 @@ const MOST_WATCHES = 100_000
 /** Deleting a row costs this share of indexing an actor. */
 const DELETION = 0.1
 /** A status shows this many duplicates, each with this many names. */
-const [SHOWN_KEYS, SHOWN_NAMES] = [100, 10]
+const [SHOWN_KEYS, SHOWN_NAMES] = [MOST_DUPLICATES, 10]
 const SHOWN_FAILURES = 100
 const REPORT_MS = 1000
 
@@ -135,6 +137,14 @@ function whyKeysAreUncertain(replica: IndexReplica, definition: string): string 
   const failed = failedIn(replica.stored)
   if (outdated > 0) return hasOtherVersion(outdated)
   return failed > 0 ? whyInDoubt(replica, failed) : ''
+}
+
+/** Empty unless the result is a number that may be wrong, and has no place to say so [incomplete-is-said]. */
+function whyNoCount(replica: IndexReplica, { kind }: Selection): string {
+  const failed = kind === 'count' ? failedIn(replica.stored) : 0
+  return failed > 0
+    ? `a count could be wrong ("counts" gives one anyway), because ${whyInDoubt(replica, failed)}`
+    : ''
 }
 
 export const digestOfResult = (result: Uint8Array): string => hash('sha256', result, 'base64url')
@@ -450,7 +460,7 @@ export class IndexService {
     const { selection, transaction } = asked
     const definition = transaction && (transaction.definition ?? info.definition)
     const whyUncertain = (): string =>
-      definition === undefined ? '' : whyKeysAreUncertain(replica, definition)
+      definition === undefined ? whyNoCount(replica, selection) : whyKeysAreUncertain(replica, definition)
     const indexer = replica.indexer!
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
       if (!indexer.isServing) return this.#notServing(replica)
@@ -480,9 +490,10 @@ export class IndexService {
           `waits for the outcome of a transaction that moves the rows of ${JSON.stringify(prepared)}`,
         )
       // A unique value that changed hands during the pass may show twice, with its old holder's stale row. Read again.
-      const isTorn = info.isUnique && hasDoubles(found) && !isDeepStrictEqual(found, before) && tries < 3
-      const isIncomplete = typeof found === 'object' && hadFailed + failedIn(stored) > 0 // [incomplete-is-said]
-      const result = isIncomplete ? { ...found, incomplete: true } : found
+      const isDoubled = info.isUnique && hasDoubles(found)
+      const isTorn = isDoubled && !isDeepStrictEqual(found, before) && tries < 3
+      const isIncomplete = isDoubled || hadFailed + failedIn(stored) > 0 // [incomplete-is-said]
+      const result = isIncomplete && typeof found === 'object' ? { ...found, incomplete: true } : found
       if (wasWhole && !isTorn) return { ...status, ...resultOf(result, costMs), orders, following, committed }
       before = found
     }
@@ -490,6 +501,9 @@ export class IndexService {
 
   async #rule(claim: ClaimRequest): Promise<Ruling> {
     const { type, index } = claim
+    // An error would make a conversion wait, because it may come from a replica that has all rows.
+    if (claim.isConversion && this.#isLoaded && !this.#replicas.get(type)?.has(index))
+      return { why: 'this host has no replica of it', holders: [], rivals: [] }
     const replica = this.#replicaOf(type, index)
     if (replica.stored.makers[UNKNOWN] !== undefined) this.#fetchShards(type, index)
     if (!(claim.isConversion ? replica.indexer!.progress === 1 : replica.indexer!.isServing))

@@ -268,7 +268,9 @@ export class UniqueValues {
       } catch (error) {
         refusals.push(reasonOf(error))
       }
-    if (unready === undefined) throw new Error(refusals.join('; ') || 'no host with that index is running')
+    // A conversion goes on without a ruling, but only if no replica could have given one.
+    if (unready === undefined || (isConversion && refusals.length > 0))
+      throw new Error(refusals.join('; ') || 'no host with that index is running')
     return unready
   }
 }
