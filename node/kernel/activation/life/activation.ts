@@ -543,11 +543,10 @@ export class Activation {
     const { living } = this.log
     if (living === undefined) return
     const isPaused = this.#init.services.taskQueue.isPaused(this.entry.key)
-    const isPrepared = living.taskQueue.prepared !== undefined // [pause-splits-no-transaction]
-    if (isPaused && living.wakeAt === 0 && isPrepared) this.#send('due')
-    if (living.wakeAt !== undefined) return
-    // The actor was awake at its last owner, and may have work to do.
-    this.#hasPausedWork = !isPrepared && isPaused
+    // The actor was awake at its last owner, and may have work to do. In a pause, it has to stay due however often it is loaded
+    // [pause-forgets-nothing].
+    if (living.wakeAt !== undefined && !(isPaused && living.wakeAt === 0)) return
+    this.#hasPausedWork = isPaused && living.taskQueue.prepared === undefined // [pause-splits-no-transaction]
     if (!this.#hasPausedWork) this.#send('due')
   }
 
@@ -671,7 +670,8 @@ export class Activation {
     if (stored === 'provisional') return void log.commit(undefined, undefined, deletionOf(log))
     const tasksAt = this.#hasPausedWork ? 0 : log.taskQueue.dueAt
     const hasLetter = log.absence === 'provisional' && hasLetterToSend(log.taskQueue)
-    const dueAt = stored === 'actor' && (log.absence === undefined || hasLetter) ? tasksAt : NEVER // [due-time-from-tasks]
+    const mayBeDue = log.absence === undefined || hasLetter || this.#hasPausedWork // A held call may be the one that creates the actor.
+    const dueAt = stored === 'actor' && mayBeDue ? tasksAt : NEVER // [due-time-from-tasks]
     const wakeAt = wakeTimeOf(dueAt)
     const isUnderWay = log.wakeAt === wakeAt && log.durable < log.sequence
     log.wakeAt = wakeAt
