@@ -5,6 +5,7 @@
 //   began, so an export that was cut short is continued without a gap.
 
 import { isTombstone } from '../../../../checkpoint/records/records.ts'
+import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
@@ -12,6 +13,7 @@ import type { Change } from '../../../api/indexes.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { argumentsIn } from '../../../kernel/call/target.ts'
 import { lengthOf, type Moment } from '../../past/archive/moment.ts'
+import type { PastActor } from '../../past/backup/backed-up-actors.ts'
 import type { Backups } from '../../past/backup/backup.ts'
 import { type ActorBlocks, inBatches, namesIn, type PastActors } from '../../past/backup/past-actors.ts'
 import type { PastParts } from '../../past/parts.ts'
@@ -80,7 +82,7 @@ async function* statesIn(
       if (!isTombstone(found)) count(leftBehind, found.taskQueue)
       if (!exists && since === undefined) continue
       if (held) yield held
-      const { state, version, init, fields = [] } = exists ? found : {}
+      const { state, version, init, fields = [] } = exists ? await migrated(parts, type, found) : {}
       held = {
         name: nameOfActor(actor),
         state,
@@ -94,6 +96,14 @@ async function* statesIn(
   const last = unreadable.length > 0 ? cursor : textOfCursor({ era, known: cut, read: cut })
   if (held) yield { ...held, cursor: last } // [export-cursor-comes-last]
   yield { at: moment.at, leftBehind, unreadable }
+}
+
+/** A state that this peer cannot migrate stays as it is stored. Its `version` says so, and an import migrates it. */
+async function migrated(parts: PastParts, type: string, found: PastActor): Promise<StateAndInit> {
+  const info = parts.types.find(type)
+  if (info === undefined || found.version > info.version || parts.shapes.fits(info, found)) return found
+  const current = await parts.shapes.preview(info, found.entry.key, found).catch(() => found)
+  return { ...current, init: found.init }
 }
 
 async function* located(
