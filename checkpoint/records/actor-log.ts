@@ -82,6 +82,8 @@ interface PendingRecord {
   readonly kind: RecordKind
   /** Set if a delta without a change may be written instead of the snapshot or hand-over record, to spare a large state. */
   readonly asDelta?: { readonly unrecorded: CallTableData | undefined }
+  /** What a restore has to know of the pending records that this one has replaced. */
+  readonly replaced?: readonly FoldedChange[]
 }
 
 interface ActorChange {
@@ -494,6 +496,7 @@ export class ActorLog implements RecordSource {
     label = '',
     key?: SettledKey,
   ): void {
+    if (isLinked(label)) taskQueue = [...taskQueue, ['linked', this.#sequence + 1]]
     const change = { patches: patches ?? NO_PATCH, call, taskQueue, method: label, key }
     const { owner } = this.#options
     const { prepared } = this.taskQueue
@@ -951,7 +954,7 @@ export class ActorLog implements RecordSource {
       return
     }
     this.#sliced = undefined
-    this.#setPending([{ sequence: this.#sequence, kind }])
+    this.#collapse(kind)
   }
 
   #push(item: PendingRecord, deferred = false): void {
@@ -968,8 +971,12 @@ export class ActorLog implements RecordSource {
     this.#deferred = item.sequence
     this.#pendingBytes += sizeOf(item)
     // Too many deferred changes collapse into one pending snapshot, which limits their memory.
-    if (this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes))
-      this.#setPending([{ sequence: item.sequence, kind: 'snapshot' }])
+    if (this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes)) this.#collapse('snapshot')
+  }
+
+  /** Replaces all pending records with one that repeats the state. */
+  #collapse(kind: RecordKind): void {
+    this.#setPending([{ sequence: this.#sequence, kind, replaced: foldedOf(this.#pending, 0) }])
   }
 
   /** Only deferred changes count in `#pendingBytes`, and `pending` has none. */
@@ -1025,16 +1032,20 @@ function absenceAtEnd(before: Absence | undefined, wasKept: boolean, keepsName?:
   return keepsName ? 'stopping' : 'deleting'
 }
 
+/** Whether the label names other writers of a transaction (node/kernel/transaction/links.ts). */
+const isLinked = (label: string): boolean => label.includes('\0') && !label.endsWith('\0[]')
+
 /** For the history: the pending records that a snapshot replaces, including earlier snapshots that were never written. */
-function foldedOf(pending: readonly PendingRecord[]): readonly FoldedChange[] {
-  const folded: FoldedChange[] = []
+function foldedOf(pending: readonly PendingRecord[], newest = MAX_FOLDED): readonly FoldedChange[] {
+  const folded = [...(pending[0]?.replaced ?? [])]
   // A restore has to see each change of a transaction, and the first change, which shows that no record is missing in between.
   const isListed = ({ change }: PendingRecord, at: number): boolean =>
-    at === 0 || at >= pending.length - MAX_FOLDED || change?.method.includes('\0') === true
+    (at === 0 && folded.length === 0) || at >= pending.length - newest || isLinked(change?.method ?? '')
   for (const item of pending.filter(isListed)) {
     const { sequence, change } = item
     if (change !== undefined) folded.push([sequence, change.method, change.call?.caller ?? null])
-    else if (item !== pending.at(-1)) folded.push([sequence, upkeepNote('snapshot'), null])
+    else if (item !== pending.at(-1) && sequence !== folded.at(-1)?.[0])
+      folded.push([sequence, upkeepNote('snapshot'), null])
   }
   return folded
 }

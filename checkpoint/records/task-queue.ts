@@ -287,6 +287,8 @@ export type TaskQueueChange =
   | readonly ['decided', sequence: number, attempt: string, participants: readonly ActorKey[], stamp: number]
   /** Removes a decision that all participants have applied. */
   | readonly ['delivered', sequence: number]
+  /** The record with this number is a part of a transaction that changes other actors too. Since mesh version 2. */
+  | readonly ['linked', sequence: number]
   /** The actor ends with this record. */
   | readonly ['deleted', keepsName?: boolean]
   | SectionChange
@@ -425,6 +427,7 @@ const CHANGES: { readonly [Kind in TaskQueueChange[0]]: ShapeReader<TaskQueueCha
   resolved: tuple(name),
   decided: tuple(name, count, name, list(name), count),
   delivered: tuple(name, count),
+  linked: tuple(name, count),
   deleted: tuple(name, optional(flag)),
   health: tuple(name, health),
   section: tuple(name, name, anything, optional(oneOf('visible', 'cancels'))),
@@ -471,6 +474,7 @@ export class TaskQueue {
   #trails: Map<number, { lines: TrailLine[]; hasQuotes: boolean; bytes: number }> | undefined
   #decisions = NO_DECISIONS
   #prepared: PreparedEntry | undefined
+  #lastLinked = 0
 
   /** `sections`: the types that are read at once. Changes of other sections stay unread [unread-section-is-kept]. */
   constructor(sections = NO_SECTIONS) {
@@ -498,6 +502,7 @@ export class TaskQueue {
     for (const { sequence, attempt, participants, stamp } of this.#decisions)
       changes.push(['decided', sequence, attempt, participants, stamp])
     if (this.#prepared) changes.push(['prepared', this.#prepared])
+    if (this.#lastLinked > 0) changes.push(['linked', this.#lastLinked])
     if (this.#health) changes.push(['health', this.#health])
     return this.last > 0 || changes.length > 0 ? [this.last, changes] : undefined
   }
@@ -522,6 +527,10 @@ export class TaskQueue {
   }
   get decisions(): readonly Decision[] {
     return this.#decisions
+  }
+  /** The number of the last record that is a part of a transaction with other writers, or 0. It outlasts that record. */
+  get lastLinked(): number {
+    return this.#lastLinked
   }
   /** A transaction is in the middle of its commit. */
   get hasCommits(): boolean {
@@ -712,6 +721,9 @@ export class TaskQueue {
       }
       case 'delivered':
         this.#decisions = this.#decisions.filter(({ sequence }) => sequence !== change[1])
+        break
+      case 'linked':
+        this.#lastLinked = change[1]
         break
       case 'health':
         this.#health = change[1]

@@ -173,7 +173,8 @@ export class Transactions {
     const { ofCommits } = services.observers
     if (own.writes > 0) for (const observer of ofCommits) observer.committing(entry.key, stamp, log)
     const writers = voting.writers.map(({ actor }) => actor)
-    const part = { method, writers: own.writes > 0 && writers.length > 0 ? [entry.key, ...writers] : writers }
+    const hasOwnPart = patches !== undefined || tasks.length > 0
+    const part = { method, writers: hasOwnPart && writers.length > 0 ? [entry.key, ...writers] : writers }
     if (isLocal) {
       await commitLocally(branch, local, stamp, () => execution.concludeTied(call, outcome, tasks, part))
       return undefined

@@ -21,7 +21,7 @@ import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
 import { encodePieces } from '../../../../checkpoint/records/pieces.ts'
-import { isKept } from '../../../../checkpoint/records/records.ts'
+import { isKept, isTombstone } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import { inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
 import type { SendEntry } from '../../../../checkpoint/records/task-queue.ts'
@@ -29,6 +29,7 @@ import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
 import { liveHostsOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
+import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { CodedError, hasCode, MeshError } from '../../../api/errors.ts'
 import { checkDefined, checkOptions, FLAG, FUNCTION, type OptionRule } from '../../../api/option-names.ts'
 import type {
@@ -242,8 +243,10 @@ class Restore {
     const { parts, options, past, present } = init
     // A transaction of the same millisecond may have followed the record.
     const after = options.record === undefined ? past.moment.at : past.moment.at - 1
+    const { version } = past.moment.registry ?? present.moment.registry
+    const unlinkedRoots = isBeforeLinks(version) ? parts.types.find(init.type)?.transactions : undefined
     if (options.dryRun || !options.force)
-      this.#transactions = new SplitTransactions(parts.history, present, after)
+      this.#transactions = new SplitTransactions(parts.history, present, after, unlinkedRoots)
   }
 
   async run(): Promise<RestoredActors> {
@@ -361,7 +364,7 @@ class Restore {
       : then
   }
 
-  /** The records that the step takes back. After a deletion, they can be those of two incarnations. */
+  /** The records that the step takes back, unless none of them can have a link. After a deletion, they can be those of two incarnations. */
   #undoneBy(step: RestoreStep, batch: RestoreBatch): readonly Omit<HistorySpan, 'afterTime'>[] {
     if (!this.#isWrite(step)) return []
     const { key } = this.#target(step.name)
@@ -373,10 +376,16 @@ class Restore {
     const isOwnPast =
       (past.moment.registry?.meshId ?? present.moment.registry.meshId) === present.moment.registry.meshId
     const afterRecord = isOwnPast ? then?.sequence : undefined
+    const hasAllLinks = isOwnPast && !isBeforeLinks(past.moment.registry?.version)
+    const spanOf = (last: PastActor, afterRecord?: number) => {
+      // A tombstone has forgotten its `lastLinked`.
+      const hasNoLink = hasAllLinks && !isTombstone(last) && last.taskQueue.lastLinked <= (afterRecord ?? 0)
+      return hasNoLink ? [] : [{ entry: last.entry, upTo: last.sequence, afterRecord }]
+    }
     if (now !== undefined && now.entry.incarnation === then?.entry.incarnation)
-      return [{ entry: now.entry, upTo: now.sequence, afterRecord }]
+      return spanOf(now, afterRecord)
     return [
-      ...(now ? [{ entry: now.entry, upTo: now.sequence }] : []),
+      ...(now ? spanOf(now) : []),
       ...(isOwnPast && exists(then) ? [{ entry: then.entry, upTo: undefined, afterRecord }] : []),
     ]
   }
@@ -394,7 +403,7 @@ class Restore {
       (count > NAMES_IN_ERROR ? ` and ${count - NAMES_IN_ERROR} more` : '')
     const why =
       splitFrom.count > 0
-        ? `would undo only a part of the transactions with ${named(splitFrom)}, which would keep their newer states. Include those actors, or set them right afterwards`
+        ? `would undo only a part of the transactions with ${named(splitFrom)}, which would keep their newer states. Include those of this type (new ones need --delete-created), or set them right afterwards`
         : `may undo only a part of some transactions: the mesh no longer knows all that has changed ${named(unchecked)} since then. Check that no transaction has joined them with other actors`
     throw new MeshError(
       'BAD_INPUT',
@@ -557,6 +566,8 @@ class Restore {
     return this.#init.parts.target(this.#init.type, name)
   }
 }
+
+const isBeforeLinks = (version = FIRST_VERSION): boolean => version === FIRST_VERSION
 
 const UNANSWERED: ReadonlySet<string> = new Set(['CALL_TIMEOUT', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'])
 

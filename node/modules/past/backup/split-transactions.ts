@@ -2,7 +2,8 @@
 // It follows the links in the histories of the actors that go back (kernel/transaction/links.ts).
 //
 // - [no-half-transaction] Without `force`, a restore splits no transaction. If records since the restore point are gone, or are
-//   from before links were written, it cannot rule that out, and needs `force` too.
+//   from before links were written, it cannot rule that out, and needs `force` too. An actor whose `lastLinked` is older than the
+//   restore point has no link to find, so its history is not read, and may be gone.
 
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import { type ActorKey, typeOfActor } from '../../../../mesh/ids.ts'
@@ -19,14 +20,22 @@ export class SplitTransactions {
   readonly #present: PastActors
   /** The time of the restore point. */
   readonly #after: number
-  /** The actors that the restore writes. */
+  readonly #unlinkedRoots: ReadonlySet<string> | undefined
+  /** The actors that the restore writes, and that may have had a transaction since. */
   readonly #undone = new Set<ActorKey>()
   /** Those of them that have named a primary, by that primary. */
   readonly #byPrimary = new Map<ActorKey, Set<ActorKey>>()
   /** By primary, each distinct list of writers. */
   readonly #writers = new Map<ActorKey, Map<string, readonly ActorKey[]>>()
 
-  constructor(history: HistoryReader, present: PastActors, after: number) {
+  /** `unlinkedRoots`: the methods that have been transactions without leaving a link, as under mesh version 1. */
+  constructor(
+    history: HistoryReader,
+    present: PastActors,
+    after: number,
+    unlinkedRoots?: ReadonlySet<string>,
+  ) {
+    this.#unlinkedRoots = unlinkedRoots
     this.#history = history
     this.#present = present
     this.#after = after
@@ -43,7 +52,8 @@ export class SplitTransactions {
         if (typeof link === 'string')
           this.#byPrimary.set(link, (this.#byPrimary.get(link) ?? new Set()).add(key))
         else if (link !== undefined) this.#note(key, link)
-        else if (isUnlinkedPart(label)) this.unchecked.add(key)
+        else if (isUnlinkedPart(label) || this.#unlinkedRoots?.has(label.split(' ').at(-1)!))
+          this.unchecked.add(key)
       })
       if (read === 'gone') this.unchecked.add(key)
     })

@@ -1,0 +1,169 @@
+// A restore of some actors, beside transactions and other calls. restoring.test.ts has the restore itself.
+
+import { expect, onTestFinished, test } from 'vitest'
+import type { RestoreActorsOptions } from '../../node/api/restoring.ts'
+import { Actor } from '../../node/index.ts'
+import { createTestMesh } from './index.ts'
+
+class Account extends Actor<{ cents: number }> {
+  static readonly options = { idleMs: 1000, methods: { give: { transaction: true } } }
+  override state = { cents: 0 }
+  put(cents: number) {
+    this.state.cents += cents
+    return this.state.cents
+  }
+  async give(to: string, cents: number) {
+    this.state.cents -= cents
+    await this.context.actor(Account, to).put(cents)
+  }
+}
+
+class Teller extends Actor {
+  static readonly options = { methods: { move: { transaction: true } } }
+  async move(from: string, to: string, cents: number) {
+    await this.context.actor(Account, from).put(-cents)
+    await this.context.actor(Account, to).put(cents)
+  }
+  post(to: string, cents: number) {
+    void this.context.actor(Account, to).send.put(cents)
+  }
+}
+
+class Relaxed extends Account {
+  static override readonly options = { ...Account.options, durability: { everyMs: 5000 } }
+}
+
+const NAMES = ['a1', 'a2', 'b1', 'b2']
+
+async function stage(peers: number, type: typeof Account = Account) {
+  const mesh = await createTestMesh({ actors: { Account: type, Teller }, peers })
+  onTestFinished(() => mesh.close())
+  const account = (name: string) => mesh.actor('Account', name) as never as Account
+  for (const name of NAMES) await account(name).put(100)
+  await mesh.advance('2m')
+  const at = mesh.now
+  await mesh.advance('1m')
+  return {
+    mesh,
+    account,
+    at,
+    restore: (options: RestoreActorsOptions) => mesh.node.admin.actors.restore('Account', options),
+    cents: async () => Promise.all(NAMES.map((name) => account(name).put(0))),
+  }
+}
+
+type Stage = Awaited<ReturnType<typeof stage>>
+
+const TRANSFERS: Record<string, (it: Stage) => Promise<unknown>> = {
+  'of a method': ({ account }) => account('a1').give('b1', 5),
+  'of a third actor': ({ mesh }) => mesh.actor(Teller, 'main').move('a1', 'b1', 5),
+  'of the app': ({ mesh }) =>
+    mesh.node.transaction(async (tx) => {
+      await tx.actor(Account, 'a1').put(-5)
+      await tx.actor(Account, 'b1').put(5)
+    }),
+}
+
+test.each(Object.keys(TRANSFERS).flatMap((kind) => [1, 3].map((peers) => [kind, peers] as const)))(
+  '[no-half-transaction]: a transaction %s on %i peers is split only by force',
+  async (kind, peers) => {
+    const it = await stage(peers)
+    const { mesh, account, at, restore, cents } = it
+    const record = (await mesh.node.admin.actors.history('Account', 'b1')).records[0]!.record
+    await TRANSFERS[kind]!(it)
+    await account('a2').give('a1', 1)
+    await account('b2').put(1)
+    for (const isLater of [false, true]) {
+      if (isLater) await mesh.deploy()
+      if (isLater) await mesh.advance('1h')
+      await expect(restore({ at, prefix: 'a' })).rejects.toThrow(/transactions with Account\/b1,.*force/)
+      await expect(restore({ at, prefix: 'b' })).rejects.toThrow('transactions with Account/a1,')
+      await expect(restore({ record, name: 'b1' })).rejects.toThrow('transactions with Account/a1,')
+      expect(await restore({ at, name: 'a1', dryRun: true })).toMatchObject({
+        splitFrom: { first: ['Account/a2', 'Account/b1'] },
+        unchecked: { count: 0 },
+      })
+    }
+    expect(await cents()).toEqual([96, 99, 105, 101])
+    await restore({ at, name: 'b2' })
+    await restore({ at, name: 'a2', force: true })
+    expect(await cents()).toEqual([96, 100, 105, 100])
+    await restore({ at })
+    expect(await cents()).toEqual([100, 100, 100, 100])
+  },
+)
+
+test('a transaction is found after a failover, among relaxed changes', async () => {
+  const { mesh, account, at, restore } = await stage(3, Relaxed)
+  const putOften = (name: string) => Promise.all(Array.from({ length: 300 }, () => account(name).put(1)))
+  await Promise.all(NAMES.map(putOften))
+  await account('a1').give('b1', 5)
+  await Promise.all(NAMES.map(putOften))
+  const lost = mesh.hostOf(account('a1') as never)
+  await mesh.crash(lost)
+  await mesh.advance('1m')
+  await mesh.restart(lost)
+  await Promise.all(NAMES.map(putOften))
+  for (const [name, other] of [
+    ['a1', 'b1'],
+    ['b1', 'a1'],
+  ] as const)
+    expect(await restore({ at, name, dryRun: true })).toMatchObject({
+      splitFrom: { first: [`Account/${other}`] },
+      unchecked: { count: 0 },
+    })
+  await restore({ at, name: 'a2' })
+  await restore({ at })
+})
+
+test('an actor that a transaction has created has to go too', async () => {
+  const { account, at, restore } = await stage(1)
+  await account('a1').give('new', 5)
+  await expect(restore({ at })).rejects.toThrow(/Account\/new,.*--delete-created/)
+  expect(await restore({ at, deleteCreated: true })).toMatchObject({ changed: { first: ['a1'] } })
+})
+
+test('an actor that was deleted after its transaction does not come back alone', async () => {
+  const { mesh, account, at, restore } = await stage(1)
+  await account('a1').give('b1', 5)
+  await mesh.node.deleteActor('Account', 'a1')
+  await mesh.node.deleteActor('Account', 'a2')
+  await expect(restore({ at, name: 'a1' })).rejects.toThrow('transactions with Account/b1,')
+  await restore({ at, name: 'a2' })
+  await restore({ at })
+})
+
+test.each([1, 3])(
+  '[writes-wait-for-restore]: no call, send or transaction is overwritten, on %i peers',
+  async (peers) => {
+    const { mesh, account, at, restore, cents } = await stage(peers)
+    for (const name of NAMES) await account(name).put(1000)
+    let writes: Promise<unknown> | undefined
+    const onProgress = (): void => {
+      writes ??= Promise.all([
+        account('a1').put(1),
+        mesh.actor(Teller, 'post').post('a2', 2),
+        mesh.actor(Teller, 'move').move('b1', 'b2', 3),
+      ])
+    }
+    await restore({ at, onProgress })
+    await writes
+    await mesh.advance('10s')
+    expect(await cents()).toEqual([101, 102, 97, 103])
+  },
+)
+
+test('[hold-is-a-lease]: writes go on when the restoring peer has died', async () => {
+  const { mesh, account, at } = await stage(3)
+  for (const name of NAMES) await account(name).put(1)
+  const compared = Promise.withResolvers<void>()
+  const onProgress = () => compared.resolve(mesh.crash(2))
+  mesh
+    .peer(2)
+    .admin.actors.restore('Account', { at, onProgress })
+    .catch(() => {})
+  await compared.promise
+  const begun = mesh.now
+  await Promise.all(NAMES.map((name) => account(name).put(1)))
+  expect(mesh.now - begun).toBeLessThan(20_000)
+})
