@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorClass, type Indexes, index, type MeshError, unique } from '../../node/index.ts'
+import { createGateway } from '../../node/web/http/index.ts'
 import { createTestMesh } from './index.ts'
 
 type State = { email: string }
@@ -83,6 +84,25 @@ test.each([
   for (const page of [values[0], values[1], await emails().page()])
     expect(page).not.toHaveProperty('incomplete')
   expect([values[2], await inTransaction(), await emails().get('Ada')]).toEqual([3, 3, undefined])
+})
+
+test('a list of a gateway says so, too, and has no count', async () => {
+  const { mesh, deploy } = await stage(1, { ada: 'Ada' })
+  await deploy(migrating(picky))
+  const gateway = createGateway(mesh.node, {
+    user: () => ({ id: 'ada' }),
+    actors: () => ({}),
+    lists: (exposeIndex) => ({
+      all: exposeIndex(Object.assign(release({}) as typeof First, { actorName: 'User' }), 'email', {
+        range: () => ({ prefix: [] }),
+      }),
+    }),
+  })
+  onTestFinished(() => gateway.close())
+  const get = async (path: string) =>
+    (await gateway.fetch(new Request(`http://localhost/mesh/lists/${path}`))).json()
+  expect(await get('all/page')).toMatchObject({ incomplete: true })
+  expect(await get('all/count')).toMatchObject({ code: 'INDEX_NOT_READY' })
 })
 
 test('a feed says that it has left out a state, also if that is its only one', async () => {

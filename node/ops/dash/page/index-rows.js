@@ -23,9 +23,9 @@ export async function findRows({ type, index, prefix, ...page }) {
   return { status, actors: rows.map(({ name }) => ({ type, name })), columns, next }
 }
 
-export const IndexProgress = ({ ready, progress, why, rows }) =>
+export const IndexProgress = ({ ready, progress, why, rows, failed }) =>
   ready
-    ? html`<p class="soft">The whole index has ${plural(rows, 'row')}.</p>`
+    ? html`<p class="soft">The whole index has ${plural(rows, 'row')}.${failed && ` It fails for ${plural(failed, 'actor')}, whose rows are old or missing.`}</p>`
     : html`<h2>This index is not ready</h2>
       <progress aria-label="Progress of the index" value=${progress}></progress>
       <p class="soft">${sentence(why)} It has ${plural(rows, 'row')} so far.</p>`
