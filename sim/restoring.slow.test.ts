@@ -8,6 +8,7 @@ import type { Runtime } from '../node/runtime.ts'
 import { EPOCH, nameOf } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { AppRun, pick, STOPS } from './app-run.ts'
+import { RELEASE_0_6 } from './mesh-versions/older-release.ts'
 
 const NAMES = [...'abcdef']
 const OPENING = 1000
@@ -116,6 +117,10 @@ class Bank extends AppRun {
     return this.mesh.await(Promise.all(NAMES.map((name) => this.call<number>('Purse', name, 'coins'))))
   }
 
+  pay(from: string, method: 'give' | 'post', to: string): Promise<unknown> {
+    return this.mesh.await(this.call('Purse', from, method, to, 1))
+  }
+
   write(name: string, text: string): Promise<unknown> {
     return this.mesh.await(this.call('Page', name, 'write', text))
   }
@@ -208,4 +213,16 @@ test('one hot actor, or a small type, costs a small part of the archive', async 
     expect(share).toBeGreaterThan(0)
     expect(share).toBeLessThan(0.02)
   }
+})
+
+test('[no-half-transaction]: under mesh version 1, the writers of a transaction are unknown', async () => {
+  const bank = new Bank(1, 1, false)
+  bank.mesh.olderRelease = () => RELEASE_0_6
+  await bank.open()
+  const at = bank.now - 100
+  await bank.pay('a', 'give', 'b')
+  await bank.pay('c', 'post', 'd')
+  for (const name of 'ab')
+    await expect(bank.restore(at, 'Purse', name)).rejects.toThrow(/no longer knows.*force/)
+  expect(await bank.restore(at, 'Purse', 'c')).toMatchObject({ changed: { count: 1 } })
 })

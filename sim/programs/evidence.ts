@@ -39,9 +39,11 @@ export class Evidence {
     return everyOp(ops).some((op) => this.#notes.has(op.id) || this.incrementsOf(op) > 0)
   }
 
-  /** An erased letter has lost its arguments, so it may be that of any operation. */
+  /** The letter of a deleted sender has lost its arguments, so it may be that of any operation. */
   hasLetter(op: Op): boolean {
-    return this.outcome.letters.some((letter) => isAbout(letter, op) || letter.code === 'ERASED')
+    const isOfDeletedSender = ({ code, cause }: DeadLetter): boolean =>
+      code === 'ERASED' && cause.startsWith('this send of a deleted')
+    return this.outcome.letters.some((letter) => isAbout(letter, op) || isOfDeletedSender(letter))
   }
 
   /** An operator has retried its dead letter. */

@@ -60,6 +60,13 @@ test('a send to a deleted actor leaves a letter without its arguments, and every
   expect(erased.map(({ name, method }) => `${name}.${method}`)).toEqual(['deleted.ends', 'deleted.ends'])
   expect(JSON.stringify(erased)).not.toContain('private')
   expect(JSON.stringify(letters)).toContain('private')
+
+  const ids = erased.map(({ id }) => id)
+  await user('deleted').open()
+  const { refused } = await node.admin.deadLetters.retry(ids, { force: true })
+  expect(refused).toMatchObject(ids.map((id) => ({ id, why: expect.stringContaining('only be dropped') })))
+  await node.deleteActor(User, 'deleted')
+  expect((await node.admin.deadLetters.list()).filter(({ name }) => name === 'deleted')).toEqual([])
 })
 
 test.each(['deleted', 'unused'])(

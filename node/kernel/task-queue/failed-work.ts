@@ -221,4 +221,4 @@ export const isForDeleted = (target: ActorKey, error: unknown): boolean =>
   hasCode(error, 'NOT_FOUND') && error.wasDeleted === true && error.actor === target
 
 /** Ends the log line about a send to a deleted actor, after "and". */
-export const NOT_KEPT = 'is kept as a dead letter without its arguments, because that actor was deleted'
+export const NOT_KEPT = 'its arguments are not kept, because that actor was deleted'
