@@ -303,7 +303,9 @@ describe.each<[string, ActorOptions]>([
     await remove('a')
     await expireTombstones(at)
     await mesh.clock.run(layout.resources ? 70_000 : 0)
-    await withFiles(restore('a'))
+    // Nothing is left of the actor that could show that it had no transaction [no-half-transaction].
+    await expect(withFiles(restore('a'))).rejects.toThrow('no longer knows')
+    await withFiles(restoreOne(runtime.past.backups, 'Ledger', 'a', { source: file, force: true }))
     await mesh.clock.run(2000)
     const letters = await mesh.await(runtime.deadLetters.list())
     expect([await tokens('a'), letters]).toMatchObject([['x'], [{ kind: 'alarm' }]]) // [restored-work-is-parked]

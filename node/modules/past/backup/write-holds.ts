@@ -65,7 +65,10 @@ export class WriteHolds {
     for (const [actor, { live, log, pending }] of this.#parts.hosting().host.residents.awake) {
       if (!isWithin(span, actor)) continue
       if (!isWithin(span, live?.branch?.attempt.root)) live?.branch?.abortUnlessPrepared()
-      const { sendCount = 0, prepared } = log.now?.taskQueue ?? {}
+      const { taskQueue } = log.now ?? {}
+      // A computation is not awaited: the restore ends it at its next checkpoint, and its caller hears of that.
+      if ([...(taskQueue?.calls() ?? [])].some(({ progress, isPaused }) => progress && !isPaused)) continue
+      const { sendCount = 0, prepared } = taskQueue ?? {}
       if (pending.size > 0 || live?.branch || prepared || sendCount > 0) isAtRest = false
     }
     return isAtRest

@@ -396,4 +396,7 @@ function notFaked(): never {
 
 /** Serves the control socket of a node that has no holder to do that. */
 export const startControlServer = (node: FakeNode, actors?: string) =>
-  serveNode(node.dataDir, controlRoutes(node, actors, notFaked, notFaked))
+  serveNode(
+    node.dataDir,
+    controlRoutes(node, actors, notFaked, (type) => (node as MeshNode).changes(type, { follow: false })),
+  )

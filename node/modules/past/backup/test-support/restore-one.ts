@@ -14,7 +14,7 @@ export async function restoreOne(
   restorer: Restorer,
   type: string,
   name: string,
-  from: Pick<RestoreActorsOptions, 'record' | 'source'>,
+  from: Pick<RestoreActorsOptions, 'record' | 'source' | 'force'>,
 ): Promise<void> {
   const options = { name, ...from }
   const { changed, broughtBack, unchanged } = await ('admin' in restorer
