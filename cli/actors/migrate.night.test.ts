@@ -149,8 +149,8 @@ test('an index that fails is named by every peer, and stops a roll-out only if i
   expect(await status(1)).not.toMatch(/seems broken|do not roll out/)
   expect(await page(0, 'metrics')).toMatch(/^actor_mesh_index_failed\{.*\} 1$/m)
   expect(await mesh(1, 'actors find Account email --count')).toMatchObject({
-    out: `${ACCOUNTS} `,
-    err: expect.stringMatching(/^note: the index fails for 1 actor.*guest-4/),
+    out: '',
+    err: expect.stringMatching(/^note: the index fails for 1 actor.*guest-4.*a count could be wrong/),
   })
   expect(await mesh(0, 'actors migrate Account')).toMatchObject({
     code: 1,

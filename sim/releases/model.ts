@@ -90,6 +90,14 @@ export class Model {
         this.wrong.push(`${name} has lost its ${field}`)
   }
 
+  /** A migration may fail for its address only if another actor has written that one, in any case. */
+  checkShared(name: string, { life, email }: State): void {
+    const isRival = (facts: Facts): boolean =>
+      facts.life !== life && facts.email.toLowerCase() === email.toLowerCase()
+    if (!this.#written.values().some(isRival))
+      this.wrong.push(`${name} is refused ${email}, which nobody else had`)
+  }
+
   /** Two actors may share a key from before its function changed. But the later one must not have claimed it. */
   checkUnique(name: string, own: Holding, others: Iterable<readonly [string, Holding]>): void {
     const clashes = ({ claimedUnder, email }: Holding, other: Holding): boolean =>

@@ -2,7 +2,7 @@
 // conversions. After a migration, the stored states, the rows of every replica and a copy from the feed are compared with the model.
 
 import { isDeepStrictEqual } from 'node:util'
-import { actorKey, nameOfActor } from '../../mesh/ids.ts'
+import { type ActorKey, actorKey, nameOfActor } from '../../mesh/ids.ts'
 import { quarantinedStarts } from '../../mesh/registry/poison-checks.ts'
 import { CodedError } from '../../node/api/errors.ts'
 import type { Change, IndexPage } from '../../node/api/indexes.ts'
@@ -181,11 +181,36 @@ class ReleasesRun extends Fleet {
   async #migrate(): Promise<void> {
     const finish = () => this.ask(({ queries }) => queries.migrator.finish('Account', {}))
     let status = await finish()
-    for (; status.unfit.some(({ why }) => why.includes('is quarantined')); status = await finish())
-      await this.pause(2000)
+    for (; ; status = await finish()) {
+      const duplicate = status.unfit.find(({ why }) => why.includes('in the unique index'))
+      if (duplicate) await this.#repairDuplicate(nameOfActor(duplicate.actor as ActorKey))
+      else if (status.unfit.some(({ why }) => why.includes('is quarantined'))) await this.pause(2000)
+      else break
+    }
     this.say(JSON.stringify(status))
     await Promise.all(SLEEPERS.map((name) => this.#stored(name)))
     this.#isChecked = true
+  }
+
+  /** As an operator would, after an index that ignores case has made a migration fail [conversion-claims-values]. */
+  async #repairDuplicate(name: string): Promise<void> {
+    const found = await this.ask((runtime) =>
+      unless('NOT_FOUND', runtime.past.stateOf(actorKey('Account', name), undefined)),
+    )
+    if (found?.state === undefined) return
+    const { model } = this
+    const { steps } = this.#release
+    const facts = model.check(name, found.state as State, found.version)
+    model.checkShared(name, found.state as State)
+    const state = stateAfter(steps, model.write({ ...facts, life: 0, email: `other ${model.nextNumber()}` }))
+    const args = name === name.toLowerCase() ? [] : [argumentAfter(steps)]
+    this.count('repair of a duplicate')
+    this.#abandoned.add(name)
+    this.#holdings.delete(name)
+    this.#setStamp(name, undefined)
+    await this.ask((runtime) =>
+      runtime.import('Account', { name, state, args, version: steps.length }, { replace: true }),
+    )
   }
 
   async #backUp(): Promise<void> {

@@ -77,6 +77,7 @@ test.each(['changes', 'breaks'])(
     await mesh.clock.run(20_000)
     const expected = 15 * (how === 'changes' ? 7 : 6) // [unfit-keeps-rows]
     expect(await table.count('1 r', '1 s')).toBe(expected)
-    expect(await mesh.await(runtime.index(Note, 'words').count())).toBe(expected)
+    const { rows: counts } = await mesh.await(runtime.index(Note, 'words').counts())
+    expect(counts.reduce((sum, { count }) => sum + count, 0)).toBe(expected)
   },
 )
