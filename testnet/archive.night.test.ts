@@ -123,6 +123,7 @@ test.skipIf(!hasSeaweed)(
         logger: pino({ level: 'silent' }),
       })
       onTestFinished(() => node[CLOSE]())
+      await node.admin.resume() // A restored mesh holds the sends that were under way.
       const paid = await vi.waitFor(async () => {
         const all = await node.transaction((tx) =>
           Promise.all(NAMES.map((name) => tx.actor(Account, name).look())),

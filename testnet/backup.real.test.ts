@@ -52,7 +52,14 @@ test('a backup under load and a restore elsewhere keep all the money of the bank
   const dir = join(net.dir, 'elsewhere')
   await restoreMesh(file, join(dir, 'peer-0'))
   await Promise.all(Array.from({ length: PEERS }, (_, index) => net.peer(index).stop('close')))
-  const again = await createTestnet(PEERS, { teardown: onTestFinished, actors, dir })
+  const again = await createTestnet(PEERS, {
+    teardown: onTestFinished,
+    actors,
+    dir,
+    peer: () => ({ control: true }),
+  })
+  // A restored mesh holds the sends that were under way.
+  await new ControlClient(join(dir, 'peer-0')).send('POST /v1/resume', {})
   let ends: readonly Recorded[] = []
   await again.waitUntil('everything has arrived', async () => {
     const reads = bank.final([]).map((read, n) => operate(again, n % PEERS, `end-${n}`, read))

@@ -141,6 +141,7 @@ test('a mesh under load is restored at other addresses: no money appears or is l
   const dataDir = tempDir()
   expect(await restoreMesh(file, dataDir)).toMatchObject({ actors: NAMES.length, at: backup.at })
   const again = await mesh(3, { dataDir })
+  await again[2]!.admin.resume() // A restored mesh holds the sends that were under way.
   const moves = new Set((await settled(again[2]!)).flatMap((account) => account.moves))
   for (const { id } of before) expect(moves).toContain(id)
   expect(moves.size).toBeLessThan(done.length)
@@ -394,6 +395,7 @@ test('an actor that was being deleted at the consistent cut of a backup delivers
   const dataDir = tempDir()
   await restoreMesh(file, dataDir)
   const restored = await start({ dataDir, actors })
+  await restored.admin.resume()
   await vi.waitFor(async () => {
     const { balance } = await restored.actor(Bank, 'main').look()
     expect(balance).toBe(OPENING + 5)
