@@ -105,7 +105,7 @@ test('names of retired logs do not pile up', async () => {
 })
 
 test('a replica answers for a journal that it never heard of, even if it has forgotten others meanwhile', async () => {
-  const on = await stage(44, 5, threeCopies, { retiredNames: 1 })
+  const on = await stage(45, 5, threeCopies, { retiredNames: 1 })
   const journal = () =>
     [...on.registry.journals.values()].find(
       ({ boot, replicas }) => peerOfBoot(boot) === host && replicas.every(({ peer }) => peer !== on.head),

@@ -207,9 +207,10 @@ const SLOW_DISK = 330
 
 /** Kills the head, and returns the number of terms that it takes until there is another. */
 async function replaceHead(on: Stage): Promise<number> {
+  const hasHead = () => [...on.mesh.peers.values()].some(({ driver }) => driver.isHead)
+  if (!hasHead()) await on.mesh.until('the change of term has ended', hasHead)
   const { term } = on.driver(on.head).pointer!
   on.mesh.kill(on.head)
-  const hasHead = () => [...on.mesh.peers.values()].some(({ driver }) => driver.isHead)
   await on.mesh.until('a new head', hasHead, 60_000)
   on.sound()
   return on.driver(on.head).pointer!.term - term

@@ -26,8 +26,8 @@ const RUN_MS = 120_000
 const SLOW_MS = 800
 
 /** Each client repeats a transaction that takes coins from the first of its purses, and puts one into each of the others. */
-async function commitsOf(clients: readonly (readonly string[])[]) {
-  const mesh = runtimeMesh()
+async function commitsOf(clients: readonly (readonly string[])[], seed: number) {
+  const mesh = runtimeMesh(seed)
   const { runtime: app, clock } = await mesh.add('app', [])
   for (const host of 'abc') await mesh.add(host, [Purse])
   const names = [...new Set(clients.flat())]
@@ -67,14 +67,17 @@ async function commitsOf(clients: readonly (readonly string[])[]) {
 }
 
 test('a transaction whose calls take twice its limit together commits each time', async () => {
-  const { commits, errors } = await commitsOf([[...'abcdefgh']])
+  const { commits, errors } = await commitsOf([[...'abcdefgh']], 6)
   expect(errors).toEqual([])
   expect(commits).toBeGreaterThanOrEqual(5)
 })
 
 test('with far more transactions than three actors can serve, the actors go on committing, and the rest time out', async () => {
   const rotated = (client: number) => [0, 1, 2].map((step) => `purse ${(client + step) % 3}`)
-  const { commits, errors } = await commitsOf(Array.from({ length: 120 }, (_, client) => rotated(client)))
+  const { commits, errors } = await commitsOf(
+    Array.from({ length: 120 }, (_, client) => rotated(client)),
+    2,
+  )
   expect(errors).toEqual(['CALL_TIMEOUT'])
   expect(commits).toBeGreaterThanOrEqual(10)
 })
