@@ -102,7 +102,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     queries: ['past', 'watches'],
     workflows: ['kv'],
     erasure: ['queries', 'kv'],
-    workers: ['queries', 'workflows', 'connections', 'pools'],
+    workers: ['queries', 'workflows', 'connections', 'pools', 'rechecks'],
     'release-check': ['intervals', 'queries', 'jobs', 'kv'],
   },
   'node/modules/queries': {
