@@ -39,11 +39,11 @@ test('a busy port is found before anything is written', async () => {
 
 test.each([
   ['v20.20.2', false],
-  ['v22.9.0', false],
-  ['v22.18.0', true],
+  ['v24.21.0', false],
+  ['v26.0.0', true],
   ['v100.0.0', true],
 ])("the system's Node %s counts, and not the one that npx has put before it", (version, isRecent) => {
-  const folders = Object.entries({ 'node_modules/.bin': 'v24.0.0', bin: version }).map(([path, prints]) => {
+  const folders = Object.entries({ 'node_modules/.bin': 'v26.1.0', bin: version }).map(([path, prints]) => {
     const folder = join(tempDir(), path)
     mkdirSync(folder, { recursive: true })
     writeFileSync(join(folder, 'node'), `#!/bin/sh\necho ${prints}`, { mode: 0o755 })

@@ -8,8 +8,6 @@ import { CodedError } from '../api/errors.ts'
 import type { NodeOptions } from '../api/node.ts'
 import { MESH } from '../driver/mesh-handle.ts'
 import { fileOf } from '../kernel/type/class-origins.ts'
-import { exportOf } from '../modules/queries/feed/export.ts'
-import { runningRows } from '../modules/release-check/rows.ts'
 import { type ControlServer, serveNode } from '../ops/control/serve.ts'
 import type { DashServer } from '../ops/dash/serve-dash.ts'
 import type { LocalProcess } from '../ops/observe/node-status.ts'
@@ -105,13 +103,8 @@ export class DirectoryHolder {
     const isControlled = options.control === true || options.dashboard === true
     await this.#releases.read()
     this.#releases.meet(hello.candidate)
-    const control = isControlled ? await import('../ops/control/routes.ts') : undefined
-    const routes = control?.controlRoutes(
-      peer,
-      fileOf(options.actors ?? {}),
-      (...backup) => runningRows(peer.runtime.parts, ...backup),
-      (type, since) => exportOf(peer.runtime.past.backups, type, since),
-    )
+    const control = isControlled ? await import('./control.ts') : undefined
+    const routes = control?.controlRoutesOf(peer, fileOf(options.actors ?? {}))
     try {
       this.#server = await serveNode(dataDir, routes, (socket) => this.accept(socket))
     } catch (err) {

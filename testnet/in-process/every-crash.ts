@@ -9,6 +9,7 @@ import { type ActorKey, isBoot, peerOfBoot, typeOfActor } from '../../mesh/ids.t
 import { MeshError } from '../../node/api/errors.ts'
 import type { Invoke } from '../../node/kernel/call/ref.ts'
 import { textOf } from '../../node/kernel/messages/remote-error.ts'
+import { splitLabel } from '../../node/kernel/transaction/links.ts'
 import { isReserved, POOL_JOBS_TYPE } from '../../node/kernel/type/reserved.ts'
 import type { TestMesh, TestMeshOptions } from './api.ts'
 import { OWN_ID, startTestMesh } from './create.ts'
@@ -177,7 +178,8 @@ class CrashRun implements Saboteur {
 
   onChange(host: Victim): OnChange {
     return (actor, change, onceDurable) => {
-      const { method, key, taskQueue } = change
+      const { key, taskQueue } = change
+      const { label: method } = splitLabel(change.method)
       const entered = enteredIn(taskQueue)
       const checkpoint = method.startsWith('#checkpoint') ? entered?.progress : undefined
       const call = change.call ?? entered?.waiter?.id

@@ -9,6 +9,7 @@ import { createTestMesh } from '../../../testnet/in-process/index.ts'
 import { MeshError, PublicError } from '../../api/errors.ts'
 import { Actor } from '../../index.ts'
 import { about, passedOn } from '../../kernel/call/call-errors.ts'
+import { executedOf } from '../../kernel/call/executed.ts'
 import { createGateway } from './index.ts'
 import { CODES, problemOf } from './problems.ts'
 import { isPassing } from './protocol.ts'
@@ -86,6 +87,8 @@ test.each([
 ])('a nested %s is %s, may have had effects, and is not repeated by clients', (inner, code) => {
   const lobby = actorKey('Lobby', 'a')
   const error = passedOn(about(actorKey('Game', 'secret'), inner), lobby, 'join')
+  // As the host does for a method that has written before [executed-is-about-own-call].
+  Object.assign(error as MeshError, { executed: executedOf(error as MeshError, true) })
   const problem = problemOf(error, 'unknown', lobby)
   expect(problem).toMatchObject({ code, status: CODES.get(code), executed: 'unknown' })
   expect([isPassing(problem), JSON.stringify(problem).includes('secret')]).toEqual([false, false])

@@ -179,7 +179,9 @@ export class SocketGate {
       if (!visitor.entrance.server.listening) return void socket.destroy()
       socket.off('data', receive)
       for (const listener of visitor.entrance.listeners) listener(socket)
-      socket.on('data', receive) // An HTTP server reads past the listeners that came before it.
+      // A listener may hand the socket to an HTTP server after an `await`, and TLS takes the greeting from the buffer a tick later.
+      // An HTTP server also reads past the listeners that came before it.
+      queueMicrotask(() => process.nextTick(() => socket.on('data', receive).resume()))
     }
     const visitor: Visitor = { socket, entrance, address, greeting: [], accept, unwatch, paidBy: [], cost: 0 }
     socket.on('data', receive).on('close', close).resume()
@@ -248,7 +250,6 @@ export class SocketGate {
     whenTrusted(socket, () => this.#settle(visitor, 0))
     socket.pause().unshift(Buffer.concat(greeting))
     visitor.accept()
-    process.nextTick(() => socket.resume()) // Not earlier: TLS takes the greeting from the buffer in the next tick.
     this.#lookSoon()
   }
 

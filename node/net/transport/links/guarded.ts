@@ -17,7 +17,7 @@ type FindSocket = (remote: Multiaddr) => Socket | undefined
 /** The private members of each connection, for the transports that this package installs. Their listeners have a `server`. */
 const CONNECTION_MEMBERS = {
   '@libp2p/tcp': { socket: Socket },
-  '@libp2p/websockets': { websocket: 'object', sendClose: 'function' },
+  '@libp2p/websockets': { websocket: 'object' },
 } as const
 
 type KnownTransport = keyof typeof CONNECTION_MEMBERS
@@ -33,7 +33,8 @@ export function distrusting(upgrader: Upgrader, known?: KnownTransport, findSock
     if (known) privateMembers<unknown>(given, known, CONNECTION_MEMBERS[known])
     const connection = given as RawConnection
     const socket = connection.socket ?? findSocket?.(connection.remoteAddr)
-    tendWebSocket(connection, socket)
+    // Without a listener, one malformed frame could end the process.
+    connection.websocket?.addEventListener('error', () => connection.abort(new Error('the WebSocket failed')))
     noteLocalAddress(connection, socket)
     return distrust(connection, socket)
   }
@@ -41,19 +42,6 @@ export function distrusting(upgrader: Upgrader, known?: KnownTransport, findSock
     upgradeInbound: (connection, options) => upgrader.upgradeInbound(prepared(connection), options),
     upgradeOutbound: (connection, options) => upgrader.upgradeOutbound(prepared(connection), options),
   } satisfies Partial<Upgrader>)
-}
-
-/** Does what @libp2p/websockets 10.1 leaves undone. */
-function tendWebSocket(connection: RawConnection, socket: Socket | undefined): void {
-  if (connection.websocket === undefined) return
-  // Without a listener, one malformed frame from anybody would end the process.
-  connection.websocket.addEventListener('error', () => connection.abort(new Error('the WebSocket failed')))
-  // The library aborts with a code that no WebSocket may send. That fails, and leaves the socket open.
-  connection.addEventListener('close', () => {
-    if (connection.status !== 'aborted') return
-    if (socket !== undefined) socket.destroy()
-    else connection.sendClose?.()?.catch(() => {})
-  })
 }
 
 export interface Guards {

@@ -327,7 +327,8 @@ const dialFailure = (error: unknown): string => {
   const errors = error instanceof AggregateError ? error.errors : [error]
   const texts = errors.map((one: unknown) => {
     // A WebSocket fails with an event that names no cause.
-    if (one instanceof Event) return 'no WebSocket opens there; check the peer, its proxy and its certificate'
+    if (one instanceof Error && one.cause instanceof Event)
+      return 'no WebSocket opens there; check the peer, its proxy and its certificate'
     const text = messageOf(one)
     if (text.includes('No transport available')) return NO_TRANSPORT
     if (text.includes('ECONNREFUSED')) return 'connection refused'

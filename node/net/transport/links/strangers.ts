@@ -19,7 +19,6 @@ export interface RawConnection extends MultiaddrConnection {
   /** Only TCP has it. */
   readonly socket?: Socket
   readonly websocket?: EventTarget
-  sendClose?(): Promise<void> | undefined
   onData(data: Pick<Uint8Array, 'subarray'>): void
 }
 
