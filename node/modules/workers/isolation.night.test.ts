@@ -269,7 +269,7 @@ test('a change that would miss the stored state fails in a worker, too', async (
   await expect(keeping.learn()).rejects.toThrow(
     'the array of state.weights was changed after its call had ended',
   )
-  await expect(keeping.join()).rejects.toThrow('the state that a constructor has set')
+  await expect(keeping.join()).rejects.toThrow('a constructor or an earlier call has put')
   await expect(keeping.joinTwice()).rejects.toThrow('state.players[1] is the same object as state.players[0]')
 })
 
