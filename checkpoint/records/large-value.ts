@@ -82,7 +82,7 @@ export function decodePatch(bytes: Bytes, makeRef: MakeRef | undefined): Patch |
   return (isLarge ? atOnce(decodingValue(bytes, makeRef)) : decodeUser(bytes, makeRef)) as Patch | undefined
 }
 
-/** Decodes a constructor or an earlier call has put. All results share its large arrays, which therefore stay lent for ever. */
+/** Decodes the state that a constructor has set. All results share its large arrays, which therefore stay lent for ever. */
 export function* decodingInitial(bytes: Bytes, makeRef: MakeRef | undefined): Sliced<object> {
   if (isRope(bytes)) lend(bytes)
   return (yield* decodingValue(bytes, makeRef)) as object
