@@ -72,7 +72,9 @@ async function underFaults(tools: Tools): Promise<void> {
 
   for (let kills = 0; kills < 2; kills++) {
     await grown()
-    await expect.poll(() => node.admin.status().risks, PATIENCE).toEqual([])
+    await expect
+      .poll(() => node.admin.status().risks.filter(({ intended }) => !intended), PATIENCE)
+      .toEqual([])
     const host = await net.hostOf('Table', 'tickets')
     await net.kill(host)
     await grown()

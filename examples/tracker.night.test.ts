@@ -81,7 +81,10 @@ test.skipIf(CHROMIUM === undefined)(
     await ada.goto('/')
     await enter(ada, 'Sign up', 'Ada')
     const team = await createTeam(ada, 'Engines')
-    expect(await ada.context().cookies()).toMatchObject([{ httpOnly: true, sameSite: 'Lax' }])
+    expect(await ada.context().cookies()).toMatchObject([
+      { httpOnly: true, sameSite: 'Lax' },
+      { name: 'mesh-login' },
+    ])
     await follow(ada, 'Settings')
     await ada.getByLabel('URL').fill(`http://127.0.0.1:${(receiver.address() as AddressInfo).port}`)
     await click(ada, 'Save')

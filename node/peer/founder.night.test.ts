@@ -230,7 +230,10 @@ test('three identical peers found a mesh, restore it once, get three copies agai
   const nodes = await Promise.all([0, 1, 2].map((index) => peer(index, options)))
   for (const node of nodes) expect(await notes(node).list()).toEqual(['old'])
   expect(nodes[0]!.admin.status().paused).toBe(true)
-  await vi.waitFor(() => expect(nodes[0]!.admin.status().risks).toEqual([]), 30_000)
+  await vi.waitFor(
+    () => expect(nodes[0]!.admin.status().risks.filter(({ intended }) => !intended)).toEqual([]),
+    30_000,
+  )
   const head = await vi.waitUntil(() => nodes[0]!.admin.status().head, 30_000)
   const restorer = nodes.findIndex(({ peerId }) => peerId === head.peerId)
   await nodes[restorer]![CLOSE]()

@@ -168,8 +168,19 @@ class Running {
   }
 
   async kill(): Promise<void> {
-    if (this.#exit === undefined) process.kill(HAS_GROUPS ? -this.#pid : this.#pid, 'SIGKILL')
+    if (this.#exit === undefined) this.#signal('SIGKILL')
     await this.#ended
+    // Vite refuses to start while its last process is a zombie.
+    for (let looks = 0; looks < 200 && this.#signal(0); looks++) await sleep(50)
+  }
+
+  /** False if no process is left. */
+  #signal(signal: 'SIGKILL' | 0): boolean {
+    try {
+      return process.kill(HAS_GROUPS ? -this.#pid : this.#pid, signal)
+    } catch {
+      return false
+    }
   }
 
   async #until<T>(what: string, found: () => T | null | false): Promise<T> {

@@ -121,7 +121,7 @@ async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly str
         expect(await peer.status()).toMatchObject({
           members: 3,
           registryReplicas: 3,
-          risks: [],
+          risks: [{ intended: true }],
           missingLinks: [],
           relayedLinks: [{ relay: { name: 'server' }, onlyRelay: true }],
           warnings: expect.arrayContaining([

@@ -82,6 +82,7 @@ describe.each(['0.3', '0.2', '0.1'] as const)('%s', (release) => {
         expect.stringMatching(/Those of Daemon/),
       ])
       const { node, Account } = await startPresent(dataDir)
+      await node.admin.resume()
       const lastSends = release === '0.1' ? [] : ['last send'] // A deletion in 0.1 dropped them.
       await expect
         .poll(() => node.actor(Account, 'main').credits())
