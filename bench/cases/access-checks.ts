@@ -37,7 +37,8 @@ export const accessChecks: Case = {
         return new Promise((heard) => session.watch.isValid().subscribe(({ value }) => value && heard(value)))
       })
       await sleep(WINDOW_MS / 2)
-      const [checks, us] = [await peer.run('checksSoFar'), processorUs([peer])]
+      const checks = await peer.run('checksSoFar')
+      const us = processorUs([peer])
       await sleep(WINDOW_MS)
       rows.push(
         metric(group, 'a second', 'ms', (processorUs([peer]) - us) / WINDOW_MS),

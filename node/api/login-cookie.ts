@@ -2,6 +2,6 @@
 
 export const LOGIN_COOKIE = 'mesh-login'
 
-/** Its value among the cookies of a request or a page, or nothing. */
+/** The login cookie's value among the cookies of a request or a page. Empty without that cookie. */
 export const loginMarkIn = (cookies: string): string =>
   new RegExp(`(?:^|; *)${LOGIN_COOKIE}=([\\w-]{1,64})`).exec(cookies)?.[1] ?? ''

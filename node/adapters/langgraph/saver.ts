@@ -164,7 +164,8 @@ export class MeshSaver extends BaseCheckpointSaver {
     { parents = {} }: CheckpointMetadata,
   ): Promise<KnownCheckpoint> {
     const known = (id: string | undefined) => (id ? this.#known.get({ ...address, id }) : undefined)
-    const [before, same] = [known(parent), known(address.id)]
+    const before = known(parent)
+    const same = known(address.id)
     const above = Object.values(parents)
     const conversation =
       (before ?? above.map(known).find(Boolean))?.conversation ??

@@ -75,7 +75,7 @@ export interface TaskQueueServices extends OldNumbers {
   readonly isDiskFull: () => boolean
   /** The actor's alarms, workflows and runs of jobs wait for a resume [paused-mesh-begins-nothing]. */
   readonly isPaused: (actor: ActorKey) => boolean
-  /** Resolves when the pause has ended. It never begins again. */
+  /** Resolves when a restored mesh is resumed. A mesh is never paused a second time. */
   readonly resumed: Promise<void>
   readonly endPause: () => void
   readonly sendFailed: (event: SendFailed, follows?: string) => void

@@ -40,7 +40,7 @@ const WAIT_MS: Partial<Record<ControlRoute, number>> = {
   'POST /v1/restore-actors': COPY_MS,
 }
 
-/** The line of an actor begins so, and is too large to parse. */
+/** Tells an actor's line from the end of an export without parsing the line, which may be large. */
 const NAME_FIRST = Buffer.from('{"name":')
 
 interface ExportedActor {

@@ -14,7 +14,7 @@ const expiryOf = (path: string): Promise<number | undefined> =>
   )
 const filesIn = (folder: string): Promise<string[]> => readdir(folder).catch(() => [])
 
-/** Its methods take the names of files in the folder of the copies. */
+/** The receipts of one data directory. Each `file` is a name in `page-parts`. */
 export class PageReceipts {
   readonly #copies: string
   readonly #folder: string

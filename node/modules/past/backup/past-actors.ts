@@ -127,14 +127,16 @@ export async function* inBatches(
   all: AsyncIterable<ActorBlocks>,
   bytesRead: () => number,
 ): AsyncGenerator<readonly ActorBlocks[]> {
-  let [named, size] = [[] as ActorBlocks[], BATCH.first]
+  let named: ActorBlocks[] = []
+  let size = BATCH.first
   for await (const each of all) {
     const mayBeLarge = each[1].values().reduce((sum, { length }) => sum + length, 0) >= MANY_BLOCKS
     if (named.push(each) < size && !mayBeLarge) continue
     const before = bytesRead()
     yield named
     const fitting = Math.ceil((named.length * BATCH.bytes) / (bytesRead() - before + 1))
-    ;[named, size] = [[], Math.min(fitting, 4 * size, BATCH.most)]
+    named = []
+    size = Math.min(fitting, 4 * size, BATCH.most)
   }
   yield named
 }

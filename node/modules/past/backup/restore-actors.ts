@@ -228,7 +228,7 @@ class Restore {
   readonly #failed = new Set<string>()
   /** The actors of the range that keep their present states. */
   readonly #staying = new Set<ActorKey>()
-  /** Undefined if its findings would change nothing. */
+  /** Undefined in a forced restore, which does not look for split transactions. */
   readonly #transactions: SplitTransactions | undefined
   #firstError: unknown
   /** The writes that were refused because another actor holds one of their unique values. */
@@ -368,9 +368,9 @@ class Restore {
   #undoneBy(step: RestoreStep, batch: RestoreBatch): readonly Omit<HistorySpan, 'afterTime'>[] {
     if (!this.#isWrite(step)) return []
     const { key } = this.#target(step.name)
-    const [then, now] = [batch.past.get(key), batch.present.get(key)].map((each) =>
-      each instanceof Error ? undefined : each,
-    )
+    const readable = (found: PastActor | Error | undefined) => (found instanceof Error ? undefined : found)
+    const then = readable(batch.past.get(key))
+    const now = readable(batch.present.get(key))
     const { past, present } = this.#init
     // Another mesh has numbered its records for itself.
     const isOwnPast =
