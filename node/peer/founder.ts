@@ -32,7 +32,7 @@ import { quote } from '../ops/observe/shell-quote.ts'
 import { realClock, until } from '../ports/real-world.ts'
 import type { CheckedArchive } from './archive-option.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
-import { asRestore } from './directory/own-store.ts'
+import { asRestore } from './directory/restore-marker.ts'
 import { fill } from './restoring.ts'
 
 /** A mount or the network of a container may come a few seconds after its process. */
@@ -61,7 +61,9 @@ class NoFounder extends Error {}
  * driver has stopped, and the peer has to start again.
  */
 export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
-  const { archive, options, driver, logger } = parts
+  const { archive, options, directory, driver, logger } = parts
+  // Refuse before the vote, which another peer could win and found an empty mesh [marker-comes-first].
+  if (directory.wasRestoring && !archive?.restore) throw interrupted(directory.path)
   try {
     await reach('chosen', parts)
     if (archive === undefined) return await foundEmpty(parts)

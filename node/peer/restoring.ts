@@ -1,16 +1,19 @@
 // Makes a data directory from an archive or a backup file. It gives the first peer of a new mesh, in which every actor
 // continues from one moment. The new mesh has a new ID and new identities, so it never mixes with the old one.
 //
-// A restore holds the lock of the store, as a peer does, and writes the pointer last. Until then the directory is in no mesh.
+// A restore holds the lock of the store, as a peer does, and writes the pointer last. Until then the directory is in no mesh,
+// and directory/restore-marker.ts keeps a start from founding one there.
 
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, rm, rmdir } from 'node:fs/promises'
-import { join, resolve } from 'node:path'
+import { readdir, rm, rmdir } from 'node:fs/promises'
+import { dirname, join, resolve } from 'node:path'
 import { BackupFile } from '../../checkpoint/archive/backup-file.ts'
 import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../checkpoint/archive/object-store.ts'
 import { idOf, Timelines } from '../../checkpoint/archive/timelines.ts'
 import { lockDirectory } from '../../checkpoint/store/directory.ts'
+import { syncDirectory } from '../../checkpoint/store/files.ts'
+import { hardStateFilesIn } from '../../checkpoint/store/format.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { JournalEntry } from '../../mesh/registry/types.ts'
 import type { RestoreOptions, RestoreOutcome, VerifyOptions } from '../api/admin.ts'
@@ -31,9 +34,10 @@ import { verifyObjects } from '../modules/past/archive/verification.ts'
 import { foundRestoredMesh, type RestoredStoreInit } from '../modules/past/backup/restored-store.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
 import { realClock, realRandom } from '../ports/real-world.ts'
-import { asRestore, hasBegun, openOwnStore, storeIn, tidyAfterRestore } from './directory/own-store.ts'
+import { hasBegun, openOwnStore, storeIn } from './directory/own-store.ts'
 import { makePrivate, refuseOtherOwner, STRAYS } from './directory/ownership.ts'
 import { IDENTITY_FILE, PEER_FILE, PeerFile, readMembership } from './directory/peer-file.ts'
+import { isRestoring, markRestoring, tidyAfterRestore, unmarkRestoring } from './directory/restore-marker.ts'
 
 /** Apps call it through on-demand.ts, which describes it. */
 export async function verifyArchive(
@@ -59,59 +63,85 @@ export async function restoreMesh(
     throw new MeshError('BAD_INPUT', `timeline is ${options.timeline}: give its number, from 1`)
   const path = resolve(dataDir)
   const isNew = await checkUnused(path)
-  const store = await openOwnStore(path, { moved: false, hasOthers: false, warn: () => {} })
-  if (store.hardState.pointer !== undefined) {
-    await store.close()
-    throw notEmpty(path, 'the store of a mesh')
-  }
+  const wasInterrupted = isRestoring(path)
+  const warnings: string[] = []
+  await markRestoring(path) // [marker-comes-first]
+  const store = await openOwnStore(path, {
+    moved: false,
+    isReplaceable: wasInterrupted,
+    warn: (text) => warnings.push(text),
+  }).catch(async (error: unknown) => {
+    if (!isNew && !wasInterrupted) await unmarkRestoring(path)
+    throw error
+  })
+  let restored: RestoreOutcome
   try {
-    await tidyAfterRestore(path, store)
-    const restored = await readSource(source, 'restored', async (objects, key, warnings) => ({
-      ...(await asRestore(path, () => beginMesh(path, store, objects, { ...options, key, at }))),
-      ...(warnings.length > 0 && { warnings }),
-    }))
-    await store.close()
-    await makePrivate(path)
-    return restored
+    if (!(await tidyAfterRestore(path, store))) throw hasMesh(path)
+    restored = await readSource(source, 'restored', (objects, key, ofSource) => {
+      warnings.push(...ofSource)
+      return beginMesh(path, store, objects, { ...options, key, at })
+    })
   } catch (error) {
     await store.close().catch(() => {})
-    if (isNew) await empty(path).catch(() => {})
+    const mayEmpty = isNew && store.hardState.pointer === undefined
+    // If the emptying fails, the marker stays, and keeps a start from using the remains.
+    await (mayEmpty ? empty(path) : Promise.resolve())
+      .then(() => (wasInterrupted ? undefined : unmarkRestoring(path)))
+      .catch(() => {})
     throw error
   }
+  try {
+    const peerFile = new PeerFile(path, await loadIdentity(join(path, IDENTITY_FILE)), undefined)
+    await peerFile.save({ id: restored.meshId, addresses: [] }) // [lost-store-never-founds]
+    await unmarkRestoring(path)
+  } finally {
+    await store.close()
+  }
+  await makePrivate(path)
+  return { ...restored, ...(warnings.length > 0 && { warnings }) }
 }
 
-const notEmpty = (path: string, what: string): MeshError =>
+const notEmpty = (path: string, what: string, otherwise = ''): MeshError =>
   new MeshError(
     'DATA_DIR_IN_USE',
-    `${path} is not empty (it has ${what}), and a backup needs a new directory. Choose one with --data-dir`,
+    `${path} is not empty (it has ${what}), and a backup needs a new directory. Choose one with --data-dir${otherwise}`,
   )
 
-const namesIn = async (path: string): Promise<readonly string[]> =>
-  (await readdir(path)).filter((name) => !STRAYS.has(name))
+const hasMesh = (path: string): MeshError =>
+  notEmpty(path, 'a mesh', '. If an earlier restore has made that mesh, it is complete: start its peer')
 
 /** True if it is empty, and false if it has only what a refused start or an interrupted restore has left. */
 async function checkUnused(path: string): Promise<boolean> {
   await refuseOtherOwner(path, true)
   await refuseOtherOrOldFormat(path)
-  await mkdir(path, { recursive: true, mode: 0o700 })
-  const [found] = await namesIn(path)
+  const names = existsSync(path) ? await readdir(path) : []
+  const found = names.find((name) => !STRAYS.has(name))
   if (found === undefined) return true
-  if (hasBegun(path) && !(await readMembership(path, () => {})).wasMember) return false
-  throw notEmpty(path, found)
+  if (!hasBegun(path)) throw notEmpty(path, found)
+  if ((await readMembership(path, () => {})).wasMember) throw hasMesh(path)
+  return false
 }
 
-/** Rejects if another process has begun to use the directory. */
+/** Removes what a failed restore has made, but for its marker. Rejects if another process has begun to use the directory. */
 async function empty(path: string): Promise<void> {
-  const lock = await lockDirectory({ path: storeIn(path) })
-  const remove = (name: string) => rm(join(path, name), { recursive: true, force: true })
+  const store = storeIn(path)
+  const lock = await lockDirectory({ path: store })
   try {
-    for (const name of ['mesh.secret', PEER_FILE, IDENTITY_FILE]) await remove(name)
-    const inStore = (await readdir(storeIn(path))).filter((name) => name !== 'lock')
-    for (const name of [...inStore, 'lock']) await remove(join('store', name))
+    // The order is for a crash. A store without its hard state is never taken for a mesh, and an identity without a
+    // secret never for that of a member.
+    const first = [...hardStateFilesIn(store), ...['mesh.secret', PEER_FILE].map((name) => join(path, name))]
+    for (const file of first) {
+      await rm(file, { force: true })
+      await syncDirectory(dirname(file))
+    }
+    await rm(join(path, IDENTITY_FILE), { force: true })
+    const inStore = (await readdir(store)).filter((name) => name !== 'lock')
+    for (const name of [...inStore, 'lock']) await rm(join(store, name), { recursive: true, force: true })
   } finally {
     await lock.close()
   }
-  await rmdir(storeIn(path)) // Windows may keep the name of the lock until it is closed.
+  await rmdir(store) // Windows may keep the name of the lock until it is closed.
+  await syncDirectory(path)
 }
 
 export interface Filling
@@ -136,17 +166,14 @@ async function beginMesh(
     const secret = join(path, 'mesh.secret')
     if (!existsSync(secret)) await writeSecretFile(secret, createSecret())
   }
-  const [self, { key, takeOver }] = [peerIdOf(identity), filling]
+  const self = peerIdOf(identity)
+  const { key, takeOver } = filling
   const restore = (claim?: FounderLease) =>
     fill(store, objects, { ...filling, self, beforeFounding: () => beforeFounding(claim) })
   // `fill` refuses a backup file and an address without an archive, and neither must get a lease.
   const needsLease =
     takeOver && !(objects instanceof BackupFile) && (await new Timelines(objects, key).numbers()).length > 0
-  const restored = await (needsLease
-    ? asFounder({ objects, key, clock: realClock, self }, restore)
-    : restore())
-  await peerFile.save({ id: restored.meshId, addresses: [] }) // [lost-store-never-founds]
-  return restored
+  return needsLease ? asFounder({ objects, key, clock: realClock, self }, restore) : restore()
 }
 
 /** Makes a store that is in no mesh that of the first peer of a restored one. Rejects like ArchiveReader. */

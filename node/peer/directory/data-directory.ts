@@ -5,8 +5,9 @@ import { count, record, text } from '../../../checkpoint/shapes.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { DiskWatch } from '../../driver/disk-watch.ts'
 import { readOrDiscard, writeCheckedFile } from '../../net/transport/checked-file.ts'
-import { isStoreGone, openOwnStore, storeIsGone, tidyAfterRestore } from './own-store.ts'
+import { isStoreGone, openOwnStore, storeIsGone } from './own-store.ts'
 import { type DirectoryHistory, IDENTITY_FILE, readMembership } from './peer-file.ts'
+import { isRestoring, tidyAfterRestore } from './restore-marker.ts'
 
 export interface DataDirectory extends DirectoryHistory {
   readonly path: string
@@ -47,7 +48,8 @@ export async function openDataDirectory(
   const { wasMember, hasOthers } = past
   // Fails before an empty store is created where the operator would put the old one back.
   if (wasMember && !hasOthers && !isJoining && (await isStoreGone(path))) throw storeIsGone(path, archive)
-  const store = disk.around(await openOwnStore(path, { ...forStore, hasOthers, warn }))
+  const isReplaceable = hasOthers || (!wasMember && isRestoring(path))
+  const store = disk.around(await openOwnStore(path, { ...forStore, isReplaceable, warn }))
   const wasRestoring = await tidyAfterRestore(path, store).catch(async (error: unknown) => {
     await store.close()
     throw error

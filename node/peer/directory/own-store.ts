@@ -7,7 +7,7 @@
 // - [keep-damaged-store] A damaged store is never deleted, and the only store of a mesh is not even moved.
 
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
+import { mkdir, readdir, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
   codeOf,
@@ -21,21 +21,18 @@ import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { isDiskFull, untilRoom } from '../../../checkpoint/store/room.ts'
 import { type ErrorCode, MeshError } from '../../api/errors.ts'
-import { writePrivateFile } from '../../net/transport/private-file.ts'
 import { realRandom } from '../../ports/real-world.ts'
 import { STRAYS } from './ownership.ts'
+import { isRestoring } from './restore-marker.ts'
 
 export const storeIn = (dataDir: string): string => join(dataDir, 'store')
-
-/** This file is there while a restore fills the store, and stays if that is killed. */
-const restoringIn = (dataDir: string): string => join(dataDir, 'store.restoring')
 
 export interface StoreOpening {
   readonly moved: boolean
   readonly writeBufferBytes?: number
   readonly onGone?: (error: Error) => void
-  /** Other members may have copies of all that the store has [lost-store-gets-new-id]. */
-  readonly hasOthers: boolean
+  /** All that the store has is also with other members [lost-store-gets-new-id], or in the backup of an unfinished restore. */
+  readonly isReplaceable: boolean
   readonly warn: (text: string) => void
 }
 
@@ -47,7 +44,7 @@ const CODES: Partial<Record<StoreErrorCode, Extract<ErrorCode, `DATA_DIR_${strin
 /** Throws an error with a DATA_DIR_ code. */
 export async function openOwnStore(
   dataDir: string,
-  { hasOthers, warn, ...options }: StoreOpening,
+  { isReplaceable, warn, ...options }: StoreOpening,
 ): Promise<LogStore> {
   const directory = storeIn(dataDir)
   // A start that lacks descriptors has too low a limit, so it fails with that advice.
@@ -55,7 +52,7 @@ export async function openOwnStore(
     untilRoom(() => openHypercoreStore({ directory, random: realRandom.id, ...options }), isDiskFull)
   try {
     return await open().catch(async (error: unknown) => {
-      if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // [keep-damaged-store]
+      if (!(error instanceof StoreDamagedError) || !isReplaceable) throw error // [keep-damaged-store]
       const aside = await setAside(directory, error)
       warn(`${error.what}. It is kept in ${aside}: delete that once "mesh status" has no warning`)
       return open()
@@ -82,25 +79,9 @@ async function setAside(directory: string, damage: StoreDamagedError): Promise<s
   }
 }
 
-/** Runs a restore into the store of this directory, whose lock the caller holds. */
-export async function asRestore<Result>(dataDir: string, restore: () => Promise<Result>): Promise<Result> {
-  const marker = restoringIn(dataDir)
-  if (!existsSync(marker)) await writePrivateFile(marker, new Uint8Array())
-  return restore().finally(() => rm(marker, { recursive: true, force: true }))
-}
-
-/** Removes what a killed restore has left in a store that was just opened. True if the restore is still to be done. */
-export async function tidyAfterRestore(dataDir: string, store: LogStore): Promise<boolean> {
-  if (!existsSync(restoringIn(dataDir))) return false
-  for (const log of store.orphans ?? []) await store.drop(log)
-  if (store.hardState.pointer === undefined) return true
-  await rm(restoringIn(dataDir), { recursive: true, force: true })
-  return false
-}
-
 /** Whether a peer or a restore has begun to use the directory. */
 export const hasBegun = (dataDir: string): boolean =>
-  existsSync(join(storeIn(dataDir), 'segments')) || existsSync(restoringIn(dataDir))
+  existsSync(join(storeIn(dataDir), 'segments')) || isRestoring(dataDir)
 
 export async function isStoreGone(dataDir: string): Promise<boolean> {
   try {

@@ -72,6 +72,7 @@ export async function foundRestoredMesh(
   })
   const logs = [...table.journals.values()].map((each) => hardState(each.key, 'journal', each.ordinal))
   for (const block of snapshotBlocks(table, { encode, decode })) await store.append(key, block)
+  await store.sync() // Otherwise a power cut could leave the pointer to a registry that no disk has.
   const pointer: Pointer = {
     term,
     writer: bootId(self, randomId),
