@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checkNode } from './doctor.ts'
@@ -67,7 +67,7 @@ test('a data directory that cannot be written is a problem and exit 1', async ()
   const { code, out } = await cli(['doctor', '--data-dir', join(dir, 'file', 'data')])
   expect(code).toBe(1)
   expect(out).toMatch(
-    /PROBLEM {3}data directory: cannot write in .+: change its owner, or choose another with --data-dir\n/,
+    /PROBLEM {3}data directory: cannot write in .+\. Change its owner, or choose another with --data-dir\n/,
   )
 })
 
@@ -77,3 +77,14 @@ test.each([
   ['26.0.0', 'ok'],
   ['100.0.0', 'ok'],
 ])('node %s: %s', (version, state) => expect(checkNode(version).state).toBe(state))
+
+test.runIf(process.geteuid?.() === 0)(
+  'root is not told to take the directory of a service over',
+  async () => {
+    const dir = tempDir()
+    chownSync(dir, 65_534, 65_534)
+    const { code, out } = await cli(['doctor', '--data-dir', dir])
+    expect({ code, out }).toEqual({ code: 0, out: expect.stringContaining("sudo -u '#65534'") })
+    expect(out).not.toContain('chown')
+  },
+)

@@ -1,8 +1,10 @@
 // `mesh doctor`: checks whether this machine has everything that a peer needs, and which peers reach each other. Each
 // check says what is wrong and what to do.
 
-import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { remedyFor } from '../checkpoint/store/errors.ts'
+import { spaceOf } from '../checkpoint/store/room.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import type { NodeStatus } from '../node/api/admin.ts'
 import { refuseOtherFormat, refuseOtherOrOldFormat } from '../node/driver/other-format.ts'
@@ -11,7 +13,7 @@ import type { ControlError } from '../node/ops/control/wire.ts'
 import { inSentences, relaysInSentences } from '../node/ops/observe/link-sentences.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { timeSync, watchDisk } from '../node/peer/directory/disk-probe.ts'
-import { otherOwnerOf } from '../node/peer/directory/ownership.ts'
+import { type OtherOwner, otherOwnerOf } from '../node/peer/directory/ownership.ts'
 import { importNative } from '../node/peer/platform/native.ts'
 import { glibcProblem, thisSystem } from '../node/peer/platform/system.ts'
 import type { CommandSpec } from './helpers/command.ts'
@@ -83,16 +85,8 @@ async function checkAddon(): Promise<DoctorCheck> {
 }
 
 async function checkDataDir(dataDir: string): Promise<readonly DoctorCheck[]> {
-  const refusal = await otherOwnerOf(dataDir, true)
-  // Root can still ask the server, but must not try its files [only-owner-writes].
-  if (refusal !== undefined)
-    return [
-      {
-        name: 'data directory',
-        state: process.geteuid?.() === 0 ? 'warning' : 'problem',
-        text: refusal.message,
-      },
-    ]
+  const other = await otherOwnerOf(dataDir, true)
+  if (other !== undefined) return [checkOwner(other)]
   try {
     await refuseOtherFormat(dataDir)
   } catch (error) {
@@ -110,13 +104,12 @@ async function checkDataDir(dataDir: string): Promise<readonly DoctorCheck[]> {
       {
         name: 'data directory',
         state: 'problem',
-        text: `cannot write in ${parent} (${(error as NodeJS.ErrnoException).code}): change its owner, or choose another with --data-dir`,
+        text: `cannot write in ${parent} (${(error as NodeJS.ErrnoException).code}). ${remedyFor(error, 'Change its owner, or choose another with --data-dir')}`,
       },
     ]
   }
   try {
-    const { bavail, bsize } = statfsSync(probe)
-    const free = bavail * bsize
+    const { freeBytes: free } = await spaceOf(probe)
     const room: DoctorCheck =
       free < MIN_FREE_BYTES
         ? {
@@ -129,6 +122,14 @@ async function checkDataDir(dataDir: string): Promise<readonly DoctorCheck[]> {
   } finally {
     rmSync(probe, { recursive: true, force: true })
   }
+}
+
+/** Root can still ask the server, but must not try its files [only-owner-writes]. */
+function checkOwner({ path, uid, refusal }: OtherOwner): DoctorCheck {
+  const name = 'data directory'
+  if (process.geteuid?.() !== 0) return { name, state: 'problem', text: refusal.message }
+  const text = `${path} belongs to the user ${uid}, so root has not checked the disk and the files. For that, run this command with sudo -u '#${uid}'`
+  return { name, state: 'warning', text }
 }
 
 async function checkSync(directory: string, dataDir: string): Promise<DoctorCheck> {

@@ -17,8 +17,11 @@
 //   Damage costs only the blocks that it has hit.
 // - [unfinished-file-is-checked] A crash can leave an entry without its block. So beyond the length that the store has
 //   recorded, a block counts only after it was read.
+// - [unpromised-is-written-again] A file with bytes beyond that length, or with an unfinished repair, is replaced by a copy
+//   before a block of it counts (opening.ts says why). Overwriting them would rely on the state in which a failed write has
+//   left the file's extents.
 
-import { existsSync, fstatSync, writevSync } from 'node:fs'
+import { existsSync, fstatSync, statSync, writevSync } from 'node:fs'
 import { type FileHandle, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
@@ -26,7 +29,15 @@ import type { LogKey } from '../mesh-types.ts'
 import { assertNotFreed, freeScratch } from '../owned-bytes.ts'
 import { ENTRY_BYTES, EntryTables } from './entry-tables.ts'
 import { codeOf, DamagedCopyError } from './errors.ts'
-import { openFile, renameWhenFree, syncDirectory, syncFile, writeAll } from './files.ts'
+import {
+  openFile,
+  renameWhenFree,
+  replaceFile,
+  replacementOf,
+  syncDirectory,
+  syncFile,
+  writeAll,
+} from './files.ts'
 import {
   blockOf,
   byteLengthOf,
@@ -46,6 +57,7 @@ import {
   treeOf,
   writerOfProof,
 } from './hypercore-proof.ts'
+import { chunksOf, readAt, writePages } from './pages.ts'
 import { untilRoom } from './room.ts'
 import { Turns } from './turns.ts'
 
@@ -62,7 +74,6 @@ const AT = {
 /** One read takes at most this many blocks, and ends after the block with which they reach this size. */
 const WINDOW_BLOCKS = 512
 const WINDOW_BYTES = 4 * 1024 * 1024
-const PAGE_BYTES = 4096
 /** Handing a write to a thread takes longer than writing this much to the operating system's cache. */
 const INLINE_WRITE_BYTES = 32 * 1024
 
@@ -155,21 +166,37 @@ export class BlockFile {
     return this.#bytes - this.#tables.tableOf(this.#length - 1).shift - SIGNATURE_BYTES
   }
 
+  /** True if a start may take the file's name for its content. */
+  get isAsNamed(): boolean {
+    return this.#stage === 'finished' && statSync(this.path).size === this.#bytes && !this.#hasOpenRepair
+  }
+
+  get #hasOpenRepair(): boolean {
+    return existsSync(replacementOf(this.path))
+  }
+
   /** Finds the length of a file that is unfinished, or was cut. `promised` blocks were synced. */
   async recover(promised: number): Promise<void> {
-    await this.commit() // A killed process leaves blocks that are not synced.
+    if (this.#hasOpenRepair) await this.#writeAgain()
+    await this.#rename('growing')
     this.#length = 0
     this.#bytes = this.#tables.tableOf(0).shift
-    await this.#recoverFrom(Math.max(0, promised - 1))
-    if (this.#length === 0) await this.#recoverFrom(0)
+    await this.#recoverFrom(Math.max(0, promised - 1), promised)
+    if (statSync(this.path).size > this.#bytes) await this.#writeAgain()
+    await this.#recoverFrom(this.#length)
+  }
+
+  /** [unpromised-is-written-again] */
+  async #writeAgain(): Promise<void> {
+    await (await replaceFile(this.path, chunksOf(this.path))).close()
   }
 
   /** [unfinished-file-is-checked] */
-  async #recoverFrom(from: number): Promise<void> {
+  async #recoverFrom(from: number, to = Number.POSITIVE_INFINITY): Promise<void> {
     try {
       await this.#reading(async (file) => {
-        const { capacity } = this.#tables
-        for await (const { blockNumber, end } of this.#signed(file, from, capacity, () => true)) {
+        const last = Math.min(to, this.#tables.capacity)
+        for await (const { blockNumber, end } of this.#signed(file, from, last, () => true)) {
           this.#length = blockNumber + 1
           this.#bytes = end
         }
@@ -181,6 +208,7 @@ export class BlockFile {
 
   /** From now on, the next start takes this file for the store's copy of the log. */
   async commit(): Promise<void> {
+    await this.close()
     await syncFile(this.path)
     await this.#rename('growing')
     await syncDirectory(this.#directory)
@@ -294,12 +322,14 @@ export class BlockFile {
       this.#encode(entries.subarray(n * ENTRY_BYTES), signed, this.#bytes + at - seam, tree.roots.at(-1)!)
       at += block.byteLength + SIGNATURE_BYTES
     }
-    await untilRoom(() =>
-      this.#writing(async (file) => {
-        await writeAll(file, data.subarray(seam), this.#bytes)
-        await writeAll(file, entries, this.#length * ENTRY_BYTES)
-      }),
-    )
+    // The file stays open until its sync. Otherwise Linux may evict it, and forget that a write has failed.
+    this.#appending ??= await this.#open('r+')
+    const file = this.#appending
+    await untilRoom(async () => {
+      await writeAll(file, data.subarray(seam), this.#bytes)
+      await writeAll(file, entries, this.#length * ENTRY_BYTES)
+    })
+    this.#hasUnsynced = true
     freeScratch(data)
     this.#head = { length: tree.length, roots: tree.roots, signature }
     this.#length = tree.length
@@ -321,8 +351,12 @@ export class BlockFile {
     await this.#writing(async (file) => {
       // A file that was cut is repaired from its beginning, because a hole would hide the loss.
       if ((await file.stat()).size < soundBytes) throw new DamagedCopyError(this.log, 0)
+      // [unpromised-is-written-again]: the mark needs no sync, since a reboot empties the page cache too.
+      const mark = replacementOf(this.path)
+      await writeFile(mark, '', { mode: 0o600 })
       for (const { pieces, position } of extents) await writePages(file, Buffer.concat(pieces), position)
       await besideCalls(() => file.datasync())
+      await rm(mark)
     })
   }
 
@@ -533,37 +567,6 @@ async function writeExtent(file: FileHandle, { pieces, position }: Extent): Prom
       : (await file.writev(pieces, position)).bytesWritten
   for (const piece of pieces) assertNotFreed(piece) // After the write, to notice a free during the write too.
   if (written < bytes) await writeAll(file, Buffer.concat(pieces).subarray(written), position + written)
-}
-
-/** Fewer bytes if the file ends, or has a bad sector. */
-async function readAt(file: FileHandle, position: number, length: number): Promise<Buffer> {
-  const bytes = Buffer.allocUnsafe(length)
-  let done = 0
-  try {
-    for (let read = -1; done < length && read !== 0; done += read)
-      read = (await file.read(bytes, done, length - done, position + done)).bytesRead
-  } catch (error) {
-    if (codeOf(error) !== 'EIO') throw error
-  }
-  return bytes.subarray(0, done)
-}
-
-/** To write a part of a page, the operating system must read the rest, which fails on a bad sector. */
-async function writePages(file: FileHandle, bytes: Buffer, position: number): Promise<void> {
-  const { blksize, size } = await file.stat()
-  const end = position + bytes.byteLength
-  const start = position - (position % blksize)
-  const before = await readOrZeros(file, start, position)
-  const after = await readOrZeros(file, end, Math.min(size, Math.ceil(end / blksize) * blksize))
-  await writeAll(file, Buffer.concat([before, bytes, after]), start)
-}
-
-/** Page by page, so that a bad one hides no other. */
-async function readOrZeros(file: FileHandle, from: number, to: number): Promise<Buffer> {
-  const bytes = Buffer.alloc(Math.max(0, to - from))
-  for (let at = from; at < to; at += PAGE_BYTES - (at % PAGE_BYTES))
-    bytes.set(await readAt(file, at, Math.min(to - at, PAGE_BYTES - (at % PAGE_BYTES))), at - from)
-  return bytes
 }
 
 const syncLanes = new Turns<number>()

@@ -7,15 +7,14 @@
 // - [finished-file-is-only-copy] A file is named as finished only after the corestore has durably lost the log. So a
 //   start looks for remains of the unfinished ones only.
 
-import { statSync } from 'node:fs'
-import { readdir, statfs } from 'node:fs/promises'
+import { readdir } from 'node:fs/promises'
 import type { LogKey } from '../mesh-types.ts'
 import { BlockFile } from './block-file.ts'
 import { DamagedCopyError } from './errors.ts'
 import { syncDirectory } from './files.ts'
 import { decodeProof, type Signer } from './hypercore-proof.ts'
 import { MOVE_STEP_BYTES } from './port.ts'
-import { untilRoom } from './room.ts'
+import { spaceOf, untilRoom } from './room.ts'
 
 /** A draft leaves this much of the disk to the writes that calls wait for. */
 const SPARE_BYTES = 16 * 1024 * 1024
@@ -42,9 +41,7 @@ export class BlockFiles {
       if (file.stage === 'draft') await file.remove()
       else blockFiles.#files.set(file.log, file)
     }
-    for (const file of blockFiles.all)
-      if (file.stage !== 'finished' || statSync(file.path).size !== file.fileBytes)
-        await file.recover(promised.get(file.log) ?? 0)
+    for (const file of blockFiles.all) if (!file.isAsNamed) await file.recover(promised.get(file.log) ?? 0)
     await syncDirectory(directory) // A killed process may have deleted a file without that.
     return blockFiles
   }
@@ -77,8 +74,8 @@ export class BlockFiles {
 
   /** False if the disk has no room for the rest of the draft. */
   async hasRoomFor(log: LogKey, source: CopySource): Promise<boolean> {
-    const { bavail, bsize } = await statfs(this.#directory)
-    return bavail * bsize >= source.byteLength - (this.#drafts.get(log)?.byteLength ?? 0) + SPARE_BYTES
+    const { freeBytes } = await spaceOf(this.#directory)
+    return freeBytes >= source.byteLength - (this.#drafts.get(log)?.byteLength ?? 0) + SPARE_BYTES
   }
 
   /** Copies the next blocks. True once the draft has them all. */
@@ -144,7 +141,7 @@ export class BlockFiles {
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled(this.all.map((file) => file.close()))
+    await Promise.allSettled([...this.all, ...this.#drafts.values()].map((file) => file.close()))
   }
 
   async #commit(draft: BlockFile): Promise<BlockFile> {

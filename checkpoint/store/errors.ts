@@ -36,12 +36,20 @@ export class StoreClosedError extends StoreError {
 /** The process is out of file descriptors or memory. That says nothing about the disk, and may hit all peers at once. */
 export const SHORTAGE = /too many open files|file table overflow|cannot allocate|not enough memory/i
 
+const READ_ONLY = /read-only file system/i
+
+/** Advice for a refused write. No change of owner or mode helps on a read-only file system, so it never gets `otherwise`. */
+export const remedyFor = (cause: unknown, otherwise: string): string =>
+  READ_ONLY.test(reasonOf(cause))
+    ? 'Its file system is read-only. If an I/O error has made it so ("dmesg" tells), unmount it, check the disk, and mount it again. Otherwise mount it for writing, or use a directory on a writable volume'
+    : otherwise
+
 /** A write or a sync failed. The content of the disk is now uncertain, so the store refuses all further operations. */
 export class StoreFailedError extends StoreError {
   constructor(what: string, cause: unknown) {
     const reason = reasonOf(cause)
     const remedy = SHORTAGE.test(reason) ? 'Raise that limit' : 'Free disk space or repair the disk'
-    super('STORE_FAILED', `${what}: ${reason}. ${remedy}, then start again.`, cause)
+    super('STORE_FAILED', `${what}: ${reason}. ${remedyFor(cause, remedy)}, then start again.`, cause)
   }
 }
 
@@ -133,7 +141,7 @@ export class DirectoryUnreadableError extends StoreError {
   constructor(directory: string, cause: unknown) {
     super(
       'DIRECTORY_UNREADABLE',
-      `Can't use ${directory}: ${reasonOf(cause)}. Make it readable and writable for this user.`,
+      `Can't use ${directory}: ${reasonOf(cause)}. ${remedyFor(cause, 'Make it readable and writable for this user')}.`,
       cause,
     )
   }

@@ -76,15 +76,25 @@ export async function renameWhenFree(from: string, to: string): Promise<void> {
   }
 }
 
+/** Where the next content of a file is until it is whole. */
+export const replacementOf = (path: string): string => `${path}.next`
+
 /**
  * Replaces the file at `path` by a new one, durably or not at all. Returns the new file, still open. The old one must
  * be closed, for the sake of Windows.
  */
-export async function replaceFile(path: string, bytes: Uint8Array): Promise<FileHandle> {
-  const next = `${path}.next`
+export async function replaceFile(
+  path: string,
+  content: Uint8Array | AsyncIterable<Uint8Array>,
+): Promise<FileHandle> {
+  const next = replacementOf(path)
   const handle = await untilRoom(() => openFile(next, 'w+', 0o600))
   try {
-    await untilRoom(() => writeAll(handle, bytes, 0))
+    let position = 0
+    for await (const chunk of Symbol.asyncIterator in content ? content : [content]) {
+      await untilRoom(() => writeAll(handle, chunk, position))
+      position += chunk.byteLength
+    }
     await handle.sync()
     await untilRoom(() => renameWhenFree(next, path))
     await syncDirectory(dirname(path))

@@ -36,6 +36,13 @@ test('[sync-both-files] hardStateNotSynced: a change is synced in both files bef
   await journal.close()
 })
 
+test('a crash between the two files of a new store is no damage', async () => {
+  const { paths, journal } = await created()
+  await journal.close()
+  await rm(paths[1])
+  expect(await readHardState(paths, 0)).toMatchObject({ version: 0, damaged: [] })
+})
+
 test('[sync-both-files]: either file is enough, wherever the other one is damaged', async () => {
   const { paths, whole, flipped } = await written()
   for (const path of paths) {

@@ -116,7 +116,8 @@ export async function readHardState(
   const { hardState, version } = files.reduce((one, other) => (other.version > one.version ? other : one))
   if (hardState === undefined || version < Math.max(acknowledged, ...files.map(({ seen }) => seen)))
     throw new StoreDamagedError(`The hard state in ${paths.join(' and in ')} is damaged`)
-  const least = Math.max(acknowledged, version - 1) // A crash can come between the writes to the two files.
+  // A crash can come between the writes to the two files, also between those that create them.
+  const least = version === 0 ? -1 : Math.max(acknowledged, version - 1)
   return { hardState, version, damaged: files.filter((file) => file.version < least).map(({ path }) => path) }
 }
 

@@ -1,7 +1,7 @@
 // The disk of the store in memory. It survives the store that uses it, as a disk survives a process, and loses what a
 // real disk would lose. A write is in one of three states: in flight, with the operating system (`written`), or on the
 // platters (`durable`). A kill of the process loses the first. A power failure also loses the newest writes of the
-// second.
+// second. A failed sync leaves its writes in the second state, where later syncs do not see them [start-writes-again].
 
 import type { HardStatePatch, LogHardState, LogKey, StoreHardState } from '../mesh-types.ts'
 import { HardStateTable } from './hard-state.ts'
@@ -50,19 +50,25 @@ export class MemoryDisk {
   #hardState: HardStateTable | undefined
   /** Blocks whose bits have flipped. */
   readonly #rotten = new Set<MemoryBlock>()
+  /** Logs with writes that a failed sync has dropped. Behind that gap, no block would survive a power failure. */
+  readonly #withGap = new Set<LogKey>()
   /** The store that has the disk open. */
   #owner: DiskOwner | undefined
   #fault: 'none' | 'sync' | 'write' = 'none'
+  #hasFailed = false
 
   /** Ends the process that has the disk open, if there is one. Its promises never settle. */
   crash({ loseUnsynced, keepUnsynced = 0, keepWhole = () => false, keepInFlight = false }: DiskCrash): void {
+    this.#fault = 'none'
+    this.#hasFailed = false
     this.#owner?.crash(keepInFlight)
     this.#owner = undefined
     if (!loseUnsynced) return
     for (const [i, write] of this.#unsynced.entries())
-      if (i < keepUnsynced || keepWhole(write.log)) apply(this.#durable, write)
+      if (i < keepUnsynced || keepWhole(write.log)) this.#makeDurable(write)
     this.#written = copyOf(this.#durable)
     this.#unsynced = []
+    this.#withGap.clear()
   }
 
   /** Empties the disk, which will be another store. Call it only after the process has ended. */
@@ -73,6 +79,7 @@ export class MemoryDisk {
     this.#unsynced = []
     this.#hardState = undefined
     this.#rotten.clear()
+    this.#withGap.clear()
   }
 
   /** The current content of the disk, as a backup would have it. */
@@ -108,6 +115,7 @@ export class MemoryDisk {
     const [hardState, had] = [this.#hardState?.log(log), this.#written.get(log)?.length ?? 0]
     if (!hardState || had <= length) return
     // The opening syncs what it finds.
+    this.writeAgain()
     this.sync(this.unsynced())
     for (const logs of [this.#written, this.#durable]) logs.get(log)?.splice(length)
     this.#hardState?.apply({ logs: { [log]: { ...hardState, owed: Math.max(had, hardState.owed ?? 0) } } })
@@ -127,9 +135,14 @@ export class MemoryDisk {
     return (this.#written.get(log)?.length ?? 0) < owed || this.firstRotten(log, 0, length) !== undefined
   }
 
-  /** Makes every write, or every sync, fail until the next call. */
+  /** Makes every write, or every sync, fail until the next call, or until the process ends. */
   fail(fault: 'none' | 'sync' | 'write'): void {
     this.#fault = fault
+  }
+
+  /** A sync of the running process has failed. For checkers. */
+  get hasFailed(): boolean {
+    return this.#hasFailed
   }
 
   /** The length that a power failure now would leave. For checkers. */
@@ -204,13 +217,31 @@ export class MemoryDisk {
   }
 
   sync(covered: number): void {
-    if (this.#fault === 'sync') throw new Error('input/output error')
-    for (const write of this.#unsynced.splice(0, covered)) apply(this.#durable, write)
+    if (this.#fault === 'sync') {
+      for (const { log } of this.#unsynced.slice(0, covered)) this.#withGap.add(log)
+      this.#failSync()
+    }
+    for (const write of this.#unsynced.splice(0, covered)) this.#makeDurable(write)
   }
 
+  /** [start-writes-again]: the next sync covers the writes that a failed one has dropped. */
+  writeAgain(): void {
+    this.#withGap.clear()
+  }
+
+  /** If the sync fails, the next start still reads the patches, although nobody was told that they are stored. */
   persist(patches: readonly HardStatePatch[]): void {
-    if (this.#fault === 'sync') throw new Error('input/output error')
     for (const patch of patches) this.#hardState?.apply(plainCopy(patch))
+    if (this.#fault === 'sync') this.#failSync()
+  }
+
+  #failSync(): never {
+    this.#hasFailed = true
+    throw new Error('input/output error')
+  }
+
+  #makeDurable(write: MemoryWrite): void {
+    if (!this.#withGap.has(write.log)) apply(this.#durable, write)
   }
 }
 

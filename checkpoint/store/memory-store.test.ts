@@ -161,6 +161,19 @@ describe('memory disk: crashes', () => {
     }
   })
 
+  it('[start-writes-again]: what a start finds after a failed sync survives a power failure, once it is synced', async () => {
+    const disk = new MemoryDisk()
+    const store = await openMemoryStore({ disk, random })
+    const log = await store.createLog()
+    await store.append(log, bytes('x'))
+    disk.fail('sync')
+    await expect(store.sync()).rejects.toMatchObject({ code: 'STORE_FAILED' })
+    disk.crash({ loseUnsynced: false })
+    await (await openMemoryStore({ disk, random })).sync()
+    disk.crash({ loseUnsynced: true })
+    expect(disk.writtenLogs.get(log)).toHaveLength(1)
+  })
+
   it('becomes another store after a wipe', async () => {
     const disk = new MemoryDisk()
     const store = await openMemoryStore({ disk, random })

@@ -62,6 +62,7 @@ class MemoryStore implements LogStore {
 
   constructor({ disk, random, schedule = (_, done) => queueMicrotask(done) }: MemoryStoreOptions) {
     if (!disk.own(this)) throw new DirectoryInUseError('The disk')
+    disk.writeAgain()
     this.#disk = disk
     this.#random = random
     this.#schedule = schedule

@@ -4,6 +4,10 @@
 //   rewritten. Otherwise the store would vote as if it had never had more.
 // - [open-despite-one-damage] One damaged file never stops a store from opening. But if the lengths are damaged together
 //   with blocks, the loss is unknown, and the store does not open.
+// - [start-writes-again] After a failed sync, Linux keeps the lost pages in its cache as if they were written, and the next
+//   sync succeeds. So a start never syncs what it finds and goes on from there: like PostgreSQL's recovery, it writes that again.
+//   The hard state, the lengths and the write-ahead file get new files. RocksDB turns its WALs into a table, and begins a
+//   new manifest, for the indexes too. A block file is copied if it has more than was promised (block-file.ts).
 
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -5,7 +5,8 @@
 //  - `append` and `ingest` resolve when the operating system has the bytes; they do not sync. `persist` always syncs.
 //  - `sync` resolves when everything written before its call will survive a power failure. Of later writes, each log
 //    keeps a part from its beginning, independently of other logs. Calls made while a sync runs share the next one. A
-//    failed sync is fatal: the store rejects it and every later operation (StoreFailed).
+//    failed sync is fatal: the store rejects it and every later operation (StoreFailed). After the next opening, a sync covers
+//    all that can be read.
 //  - A proof carries one block, its Merkle proof and, if it extends the log, the writer's signature. `ingest` accepts a
 //    run of proofs that extends the contiguous blocks of this store, and skips blocks that it already has. For a gap,
 //    it changes nothing and resolves with the current length. For a wrong proof, it changes nothing and rejects with

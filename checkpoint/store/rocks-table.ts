@@ -7,10 +7,11 @@
 
 import { randomBytes } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
-import { readdir, rm, stat, statfs } from 'node:fs/promises'
+import { readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import RocksDB from 'rocksdb-native'
 import { StoreClosedError } from './errors.ts'
+import { spaceOf } from './room.ts'
 import type { SortedTable, TableChange, TableRow } from './sorted-table.ts'
 
 /** Two of these can be in memory. The default would take as much as ten thousand active actors. */
@@ -44,8 +45,8 @@ export async function bytesIn(directory: string, extension: string): Promise<num
  * that has no message. rocksdb-native 3.18 crashes the process on that. A database that was just opened refuses none.
  */
 export async function needsReopening(directory: string): Promise<boolean> {
-  const { bavail, bsize } = await statfs(directory)
-  return bavail * bsize < 2 * (await bytesIn(directory, '.sst')) + WRITE_BUFFER_BYTES
+  const { freeBytes } = await spaceOf(directory)
+  return freeBytes < 2 * (await bytesIn(directory, '.sst')) + WRITE_BUFFER_BYTES
 }
 
 // The first byte of each key says what it is.

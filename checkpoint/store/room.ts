@@ -5,6 +5,7 @@
 // - [open-awaits-descriptor] The same holds for a file that cannot be opened for lack of descriptors. Otherwise a burst of
 //   connections would stop all peers at once.
 
+import { statfs } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isError } from '../realms.ts'
 
@@ -22,6 +23,12 @@ export const isDiskFull = (error: unknown): boolean => isRefused(error, NO_SPACE
 export const lacksDescriptor = (error: unknown): boolean => isRefused(error, NO_DESCRIPTOR)
 /** There is no room on the disk, or in the table of open files. */
 export const isNoRoom = (error: unknown): boolean => isDiskFull(error) || lacksDescriptor(error)
+
+/** Of the file system that has `path`. Its blocks are counted in `frsize`: `bsize` is only the best size of a write. */
+export async function spaceOf(path: string): Promise<{ freeBytes: number; diskBytes: number }> {
+  const { bavail, blocks, frsize } = await statfs(path)
+  return { freeBytes: bavail * frsize, diskBytes: blocks * frsize }
+}
 
 let lackedDescriptorAt = Number.NEGATIVE_INFINITY
 

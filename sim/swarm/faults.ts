@@ -154,6 +154,11 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     return true
   },
   torn: onOne((world, id) => world.crash(id, powerTears(world))),
+  'failed-sync': onOne((world, id) => {
+    const { disk } = world.mesh.peers.get(id)!
+    disk.fail('sync')
+    world.lasting(while_(world), () => disk.fail('none'))
+  }),
   pause: onOne((world, id) => pause(world, id, world.between(50, 4000))),
   'long-pause': onOne((world, id) => pause(world, id, long(world))),
   busy: (world) => {

@@ -59,6 +59,8 @@ const THREAD_FAULT = 'lose-thread'
 const METHOD_FAULT = 'kill-in-method'
 /** For seeds with flipped bits. */
 const SHORT_FILE = 'short-file'
+/** For seeds with power failures, which show what it has lost. */
+const FAILED_SYNC = 'failed-sync'
 /** For seeds with attached processes, beside the faults of the profile. */
 export const PROCESS_FAULT_KINDS = [
   'kill-process',
@@ -76,6 +78,7 @@ export type FaultKind =
   | typeof THREAD_FAULT
   | typeof METHOD_FAULT
   | typeof SHORT_FILE
+  | typeof FAILED_SYNC
 
 /**
  * Faults that lose a disk for good. They hit one machine, and the next only once the mesh is whole again
@@ -327,6 +330,7 @@ function drawFaults(random: () => number): Map<FaultKind, number> {
     const losesData = DESTRUCTIVE.has(kind) || DAMAGE.includes(kind)
     faults.set(kind, losesData ? weight / 2 : weight)
     if (kind === 'bit-flip') faults.set(SHORT_FILE, weight / 2)
+    if (kind === 'power') faults.set(FAILED_SYNC, weight)
   }
   for (const kind of RARE_FAULT_KINDS) if (random() < 0.15) faults.set(kind, 0.2 + random())
   return faults

@@ -657,6 +657,7 @@ export class World {
   }
 
   #fatal(id: PeerId, error: Error): void {
+    if (this.mesh.peers.get(id)?.disk.hasFailed) return this.crash(id, { loseUnsynced: false })
     if (!this.outdated.has(id)) this.mesh.failures.push(`${id} failed: ${error.message}`)
     this.say(`${id} stops itself: ${error.message}`)
     this.mesh.clock.set(0, () => (isAttached(id) ? this.processes!.kill(id) : this.replace(id)))

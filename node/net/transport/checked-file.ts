@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
 import { type ShapeReader, tryRead } from '../../../checkpoint/shapes.ts'
-import { codeOf, reasonOf } from '../../../checkpoint/store/errors.ts'
+import { codeOf, reasonOf, remedyFor } from '../../../checkpoint/store/errors.ts'
 import { TransportError } from './errors.ts'
 import { readPrivateFile, writePrivateFile } from './private-file.ts'
 
@@ -54,7 +54,7 @@ export async function readSmallFile(
     if (codeOf(cause) === 'EIO') return Buffer.alloc(0)
     throw new TransportError(
       'FILE_UNREADABLE',
-      `cannot read ${path}: ${reasonOf(cause)}. Make it a file that belongs to this user`,
+      `cannot read ${path}: ${reasonOf(cause)}. ${remedyFor(cause, 'Make it a file that belongs to this user')}`,
       { cause },
     )
   }

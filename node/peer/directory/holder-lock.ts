@@ -9,7 +9,7 @@ import { mkdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { releaseOf } from '../../../checkpoint/format.ts'
 import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts'
-import { DirectoryInUseError, reasonOf } from '../../../checkpoint/store/errors.ts'
+import { DirectoryInUseError, reasonOf, remedyFor } from '../../../checkpoint/store/errors.ts'
 import { oldFormatOf } from '../../../checkpoint/store/format.ts'
 import { isDiskFull, lacksDescriptor, untilRoom } from '../../../checkpoint/store/room.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -70,7 +70,7 @@ export class HolderLock {
   /** Creates the directory if necessary. False if another process has the lock, or with a `refusal`. Rejects with a DATA_DIR_ code. */
   async take(): Promise<boolean> {
     const path = this.#path
-    this.refusal = await otherOwnerOf(path) // [only-owner-writes]
+    this.refusal = (await otherOwnerOf(path))?.refusal // [only-owner-writes]
     if (this.refusal !== undefined) return false
     await refuseOtherFormat(path)
     try {
@@ -87,7 +87,7 @@ export class HolderLock {
       }
       throw new MeshError(
         'DATA_DIR_UNREADABLE',
-        `cannot use the data directory ${path}: ${reasonOf(cause)}. Let this user write there, by chown or in Kubernetes by fsGroup, or choose another with --data-dir.`,
+        `cannot use the data directory ${path}: ${reasonOf(cause)}. ${remedyFor(cause, 'Let this user write there, by chown or in Kubernetes by fsGroup, or choose another with --data-dir')}.`,
         { cause },
       )
     }

@@ -44,24 +44,28 @@ const nothing = (): undefined => undefined
 /** A link of root's counts as nobody's, and so do the files of a share that has no owners and shows them all as root's. */
 const isNobodys = ({ uid, mode }: Stats): boolean => uid === ROOT && (mode & 0o002) !== 0
 
+export interface OtherOwner {
+  readonly path: string
+  readonly uid: number
+  readonly refusal: MeshError
+}
+
 /**
  * Says why this process must not write into the directory [only-owner-writes], or gives undefined.
  * `deep`: also looks below the top, for what an earlier command of another user has left.
  */
-export async function otherOwnerOf(dataDir: string, deep = false): Promise<MeshError | undefined> {
+export async function otherOwnerOf(dataDir: string, deep = false): Promise<OtherOwner | undefined> {
   const self = process.geteuid?.()
   const top = await stat(dataDir).catch(nothing)
   if (self === undefined || !top?.isDirectory()) return undefined
-  const refusal = (path: string, { uid }: Stats): MeshError => {
+  const refusal = (path: string, { uid }: Stats): OtherOwner => {
     const handOver = `sudo chown -R ${self} ${JSON.stringify(`${dataDir}/`)}`
     const advice =
       uid === ROOT || (top.uid === self && self !== ROOT)
         ? `Stop what that user runs on the directory, and take it over: ${handOver}. For a new volume in Kubernetes, set fsGroup`
         : `Run it as that user: sudo -u '#${uid}', or --user ${uid} in Docker, or runAsUser in Kubernetes. Or stop that user's server, and take the directory over: ${handOver}`
-    return new MeshError(
-      'DATA_DIR_UNREADABLE',
-      `${path} belongs to another user (${uid}) than this process (${self}), and a data directory has one owner. ${advice}`,
-    )
+    const text = `${path} belongs to another user (${uid}) than this process (${self}), and a data directory has one owner. ${advice}`
+    return { path, uid, refusal: new MeshError('DATA_DIR_UNREADABLE', text) }
   }
   const names = await readdir(dataDir).catch(nothing)
   if (top.uid !== self && (self === ROOT || names === undefined)) return refusal(dataDir, top)
@@ -80,8 +84,8 @@ export async function otherOwnerOf(dataDir: string, deep = false): Promise<MeshE
 
 /** Rejects with a DATA_DIR_ code. */
 export async function refuseOtherOwner(dataDir: string, deep = false): Promise<void> {
-  const refusal = await otherOwnerOf(dataDir, deep)
-  if (refusal !== undefined) throw refusal
+  const other = await otherOwnerOf(dataDir, deep)
+  if (other !== undefined) throw other.refusal
 }
 
 /**

@@ -15,9 +15,10 @@
 //   that is filling the disk would get it.
 
 import { randomFill } from 'node:crypto'
-import { appendFile, stat, statfs, truncate } from 'node:fs/promises'
+import { appendFile, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { spaceOf } from '../../../checkpoint/store/room.ts'
 import type { DiskLevel } from '../../../mesh/membership/types.ts'
 import { BALLAST_FILE } from '../../ops/observe/disk-use.ts'
 
@@ -123,22 +124,21 @@ export class Reserve {
   }
 
   async #measure(hasFreed = false): Promise<void> {
-    const { blocks, bavail, bsize } = await statfs(this.#directory)
-    if (blocks === 0) return // Some network file systems tell no size.
+    const { freeBytes: unused, diskBytes } = await spaceOf(this.#directory)
+    if (diskBytes === 0) return // Some network file systems tell no size.
     const held = await stat(this.#ballast).then(
       ({ size }) => size,
       () => 0,
     )
-    const unused = bavail * bsize
     const freeBytes = unused + held
-    const reserveBytes = this.#wantedBytes ?? reserveFor(blocks * bsize)
+    const reserveBytes = this.#wantedBytes ?? reserveFor(diskBytes)
     const before = this.#space.level
     const level = levelOf(freeBytes, reserveBytes, before)
     if (level !== undefined && this.#free && !hasFreed) {
       await this.#free(LOW * ROOM_AGAIN * reserveBytes - freeBytes) // [past-goes-first]
       return this.#measure(true)
     }
-    this.#space = { freeBytes, diskBytes: blocks * bsize, reserveBytes, level }
+    this.#space = { freeBytes, diskBytes, reserveBytes, level }
     if (level !== before) this.#changed?.(level)
 
     const whole = ballastFor(reserveBytes)
