@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -75,4 +75,16 @@ test('a damaged list is reported without its content', async () => {
   const warnings: string[] = []
   await Credentials.open(files, [], (text) => warnings.push(text))
   expect(warnings).toEqual([`${files.access} was damaged, and is made anew. Check the disk`])
+})
+
+test('[secret-stored-before-proposed] a start takes up the secret that the registry names, and keeps no other for good', async () => {
+  const { files, open } = onDisk()
+  const before = await open()
+  const [lost, named] = await Promise.all([before.propose(), before.propose()])
+  const credentials = await open()
+  credentials.follow(table(1, [], { secrets: ['first'] }))
+  expect(credentials.secret).toBeUndefined()
+  credentials.follow(table(2, [], { secrets: [named, lost, 'first'] }))
+  expect((await open()).secret?.publicKey).toBe(named)
+  expect(JSON.parse(readFileSync(files.access, 'utf8'))).not.toHaveProperty('proposed')
 })

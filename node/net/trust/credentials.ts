@@ -4,6 +4,8 @@
 // - [revocations-are-kept] An expulsion is never forgotten, and an earlier secret never becomes the current one again.
 //   A rescue may lose the newest states of the registry.
 // - [secret-never-sent] No secret is ever sent. A peer has one only if it has made it, or was started with it.
+// - [secret-stored-before-proposed] A new secret is on disk before the registry hears of it, and becomes the peer's own once the
+//   registry names it, also after a restart. Otherwise a crash in between leaves the mesh with a secret that nobody has.
 
 import { count, list, object, optional, text } from '../../../checkpoint/shapes.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
@@ -37,6 +39,8 @@ interface AccessFile extends Pick<MeshAccess, 'version' | 'secrets'> {
   readonly expelled: readonly PeerId[]
   /** The second copy of the file `secret`. */
   readonly secret?: string
+  /** Secrets that the registry may name yet [secret-stored-before-proposed]. */
+  readonly proposed?: readonly string[]
 }
 
 export const storedAccess = object<AccessFile>({
@@ -45,7 +49,11 @@ export const storedAccess = object<AccessFile>({
   expelled: list(text()),
   secrets: list(text()),
   secret: optional(text()),
+  proposed: optional(list(text())),
 })
+
+/** A proposal stays until the registry names it, because a command without an answer may still commit. The oldest go first. */
+const MOST_PROPOSED = 64
 
 const NOBODY: AccessFile = { version: 0, members: [], expelled: [], secrets: [] }
 
@@ -57,7 +65,7 @@ export class Credentials {
   #secret: SigningKey | undefined
   /** The secret from the options. It, or a proposed one, replaces the one on disk once the registry names it. */
   #given: SigningKey | undefined
-  readonly #proposed: SigningKey[] = []
+  #proposed: readonly SigningKey[]
   #invite: (Invite & { readonly key: SigningKey }) | undefined
   #written: { readonly secret?: string | undefined; readonly access?: string }
   #writing = Promise.resolve()
@@ -93,6 +101,7 @@ export class Credentials {
     this.#warn = warn
     this.#secret = secret && new SigningKey(secret)
     this.#written = { secret: secret && formatSecret(secret) }
+    this.#proposed = (access.proposed ?? []).map((each) => new SigningKey(parseSecret(each)))
     this.#use(access)
   }
 
@@ -140,6 +149,7 @@ export class Credentials {
   /** Forgets the mesh that the directory belonged to, if any. */
   clear(): void {
     this.#secret = undefined
+    this.#proposed = []
     this.#use(NOBODY)
   }
 
@@ -150,10 +160,11 @@ export class Credentials {
     this.#adoptSecret()
   }
 
-  /** Makes a secret, and returns its public key. */
-  propose(): string {
+  /** Makes a secret, and resolves with its public key. Rejects if the disk refuses it. */
+  async propose(): Promise<string> {
     const secret = new SigningKey(createSecret())
-    this.#proposed.push(secret)
+    this.#proposed = [...this.#proposed, secret].slice(-MOST_PROPOSED)
+    await this.save() // [secret-stored-before-proposed]
     return secret.publicKey
   }
 
@@ -182,7 +193,7 @@ export class Credentials {
     return this.#writing
   }
 
-  #use({ secret: _, ...access }: AccessFile): void {
+  #use({ secret: _secret, proposed: _proposed, ...access }: AccessFile): void {
     this.#list = access
     this.#roles = new Map(access.members.map((each) => [each.peer, each.role]))
   }
@@ -191,13 +202,19 @@ export class Credentials {
     const { meshKey } = this
     this.#secret = [this.#given, ...this.#proposed].find((key) => key?.publicKey === meshKey) ?? this.#secret
     if (this.#given === this.#secret) this.#given = undefined
+    this.#proposed = this.#proposed.filter(({ publicKey }) => !this.#list.secrets.includes(publicKey))
   }
 
   /** The secret comes first, because this may be its only copy. */
   async #write(): Promise<void> {
     const secret = this.#secret?.secret
     const text = secret && formatSecret(secret)
-    const stored: AccessFile = { ...this.#list, ...(text && { secret: text }) }
+    const proposed = this.#proposed.map((key) => formatSecret(key.secret))
+    const stored: AccessFile = {
+      ...this.#list,
+      ...(text && { secret: text }),
+      ...(proposed.length > 0 && { proposed }),
+    }
     const access = JSON.stringify(stored)
     if (secret && text !== this.#written.secret) await writeSecretFile(this.#files.secret, secret)
     if (access !== this.#written.access) await writeCheckedFile(this.#files.access, stored)

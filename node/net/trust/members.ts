@@ -30,7 +30,7 @@ const REMOVAL_MS = 600_000
 
 export async function rotateSecret(parts: TrustParts): Promise<RotateOutcome> {
   await checkAdmin(parts.driver, 'changing the secret')
-  const key = parts.authorizer.credentials.propose()
+  const key = await parts.authorizer.credentials.propose()
   return await carryOut(parts, { kind: 'rotate', key })
 }
 
@@ -75,13 +75,14 @@ export async function expelPeer(
   checkOptions(options, { force: FLAG }, 'options')
   await checkAdmin(driver, 'expelling a peer')
   const peer = findPeer(driver, target)
-  const secret = newSecretAgainst(parts, peer)
+  refuseSelf(driver, peer)
   if (options.force !== true)
     await checkUnneeded(
       driver,
       peer,
       '. With --force it is expelled all the same, and "mesh status" then says how to continue with the remaining replicas',
     )
+  const secret = await newSecretAgainst(parts, peer)
   const outcome = await carryOut(parts, { kind: 'expel', peer, at: driver.wall, ...secret })
   const refOf = refsOf(driver)
   const { access } = driver.registry!
@@ -97,8 +98,9 @@ export async function changeRole(parts: TrustParts, target: string, role: Role):
   if (!isVote) await checkAdmin(driver, 'changing a role')
   const peer = findPeer(driver, target)
   const isDemotion = losesRights(roleIn(driver.registry!, peer), role)
-  const secret = isDemotion && newSecretAgainst(parts, peer)
+  if (isDemotion) refuseSelf(driver, peer)
   if (isDemotion && role === 'call') await checkUnneeded(driver, peer)
+  const secret = isDemotion && (await newSecretAgainst(parts, peer))
   const outcome = await carryOut(
     parts,
     isVote ? { kind: 'nominate', peer } : { kind: 'role', peer, role, ...secret },
@@ -111,14 +113,20 @@ export async function changeRole(parts: TrustParts, target: string, role: Role):
   }
 }
 
-/** For a peer that loses rights. Only an admin may have the secret [demotion-revokes-credentials]. */
-function newSecretAgainst({ driver, authorizer }: TrustParts, peer: PeerId): { readonly key?: string } {
+function refuseSelf(driver: MeshDriver, peer: PeerId): void {
   if (peer === driver.self)
     throw new MeshError(
       'BAD_INPUT',
       'that is this peer, which would know the new secret. Run the command on another admin. To take this peer out, use "mesh members remove"',
     )
-  return roleIn(driver.registry!, peer) === 'admin' ? { key: authorizer.credentials.propose() } : {}
+}
+
+/** For a peer that loses rights. Only an admin may have the secret [demotion-revokes-credentials]. */
+async function newSecretAgainst(
+  { driver, authorizer }: TrustParts,
+  peer: PeerId,
+): Promise<{ readonly key?: string }> {
+  return roleIn(driver.registry!, peer) === 'admin' ? { key: await authorizer.credentials.propose() } : {}
 }
 
 async function carryOut({ driver, authorizer }: TrustParts, command: Command): Promise<RotateOutcome> {
