@@ -281,8 +281,10 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
 test("a gateway continues its client's trace", async () => {
   const { gateway, request } = await served()
   const id = 'a'.repeat(32)
-  await gateway.fetch(request('Room/lobby/say', '["hi"]', { traceparent: `00-${id}-${'b'.repeat(16)}-01` }))
+  const headers = { traceparent: `00-${id}-${'b'.repeat(16)}-01`, tracestate: 'ot=th:c,shop=1' }
+  await gateway.fetch(request('Room/lobby/say', '["hi"]', headers))
   await tracers.forceFlush()
   const found = spans.getFinishedSpans().filter((span) => span.spanContext().traceId === id)
   expect(found.map(({ name }) => name).sort()).toEqual(['Room/say', 'Room/say', 'gateway Room/say'])
+  for (const span of found) expect(span.spanContext().traceState?.serialize()).toBe(headers.tracestate)
 })

@@ -85,8 +85,10 @@ export class GatewayVisit {
   }
 }
 
-/** Without baggage, which would carry untrusted data to every peer. */
+/** The two headers of W3C Trace Context. Without baggage, which would carry untrusted data to every peer. */
 function traceOf(headers: Headers): TraceHeaders {
   const traceparent = headers.get('traceparent')
-  return traceparent === null ? {} : { traceparent }
+  const tracestate = headers.get('tracestate')
+  if (traceparent === null) return {}
+  return tracestate === null ? { traceparent } : { traceparent, tracestate }
 }
