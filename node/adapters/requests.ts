@@ -5,6 +5,7 @@ import type { Server, ServerResponse } from 'node:http'
 import { Server as Listener } from 'node:net'
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { isPeerServer } from '../net/http/http-turns.ts'
+import { outlastBalancers } from '../net/http/idle-connections.ts'
 
 /** How often a closing server looks for connections whose last request has ended. */
 const IDLE_POLL_MS = 50
@@ -16,10 +17,7 @@ const ACCEPT_MS = 1000
  * one more request on each connection, and closes the idle ones only after this time without any request.
  */
 export const QUIET_MS = 1000
-/**
- * The same for a worker of a cluster whose port stays, so that clients see no reason to stop. A client that follows the default
- * `Keep-Alive` header of Node.js ends an idle connection itself within this time.
- */
+/** The same for a worker of a cluster whose port stays, so that clients see no reason to stop. */
 export const WORKER_QUIET_MS = 4000
 
 const REQUEST_START = 'http.server.request.start'
@@ -87,6 +85,7 @@ export class AppRequests {
     })
     if (this.#servers.has(server)) return
     this.#servers.add(server)
+    outlastBalancers(server)
     server.once('close', () => this.#servers.delete(server))
   }
 

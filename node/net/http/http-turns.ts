@@ -4,6 +4,7 @@
 
 import type { RequestListener, Server } from 'node:http'
 import type { Socket } from 'node:net'
+import { outlastBalancers } from './idle-connections.ts'
 import { createServer } from './node-http.ts'
 
 /** Browsers send no request before the last one is answered, and load generators about ten. */
@@ -31,6 +32,7 @@ const peerServers = new WeakSet<Server>()
 /** A server of the peer itself, such as that of its health checks. Unlike those of the app, it answers while the peer leaves. */
 export function createPeerServer(listener: RequestListener): Server {
   const server = createServer(inTurns(listener))
+  outlastBalancers(server)
   peerServers.add(server)
   return server
 }

@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
+import { outlastBalancers } from '../../net/http/idle-connections.ts'
 import type { ControlRoute } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
 import { ControlError, errorToWire, MAX_BODY_BYTES, tooLargeRequest } from '../control/wire.ts'
@@ -106,6 +107,8 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
       answer(request, response).catch((error: unknown) => send(response, 500, 'text/plain', String(error)))
     }),
   )
+
+  outlastBalancers(server)
 
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { host = '', origin = `http://${host}` } = request.headers

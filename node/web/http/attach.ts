@@ -7,6 +7,7 @@ import { type Duplex, pipeline, Readable } from 'node:stream'
 import type { WebSocketServer } from 'ws'
 import { MeshError } from '../../api/errors.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
+import { outlastBalancers } from '../../net/http/idle-connections.ts'
 import { BYTES_OF } from './budget.ts'
 import { ServedClient } from './connection.ts'
 import type { GatewayGuard } from './guard.ts'
@@ -57,6 +58,7 @@ export function attach(current: () => GatewayGuard, server: Server): void {
       'BAD_INPUT',
       'attach needs a server of node:http or node:https. With Express, give the result of app.listen(), and with Hono that of serve(app)',
     )
+  outlastBalancers(server)
   const serve = inTurns((incoming, response) => void respond(current(), incoming, response))
   // All listeners get every request, and frameworks add theirs at any time. So `emit` intercepts the gateway's requests.
   const events: EventEmitter = server
