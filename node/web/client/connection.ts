@@ -8,14 +8,15 @@ export interface GatewayLine {
   close(): void
 }
 
-/** It calls back neither before it has returned nor after `close()`. Throws if the URL cannot be used. */
-export type Connect = (init: {
-  readonly url: string
+export interface LineListener {
   /** Gets each message, or each piece of a large one. */
   readonly onMessage: (text: string) => void
   /** The cause is a ClientError if a server has refused. The connection must then be closed. */
   readonly onLost: (cause: unknown) => void
-}) => GatewayLine
+}
+
+/** It calls back neither before it has returned nor after `close()`. Throws if the URL cannot be used. */
+export type Connect = (init: LineListener & { readonly url: string }) => GatewayLine
 
 const HEAD_START_MS = 1000
 /** After the first transport has hung. */

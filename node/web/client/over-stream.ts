@@ -20,6 +20,8 @@ const PAUSE_MS = 100
 /** The time for a POST, and for each of its characters on a slow network. */
 const POST_MS = 3 * BEAT_MS
 const CHARACTER_MS = 0.1
+/** A POST may have gone to a lost machine, which never answers. So a copy follows after this time, and the characters' time. */
+const COPY_MS = 1000
 /** Four pieces. A larger batch might not arrive in the time that a gateway allows for a body. */
 const BATCH_LENGTH = 70_000
 /** Each POST counts in the user's budget, so pings that come in quick succession share one answer. */
@@ -110,14 +112,21 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
 
   async function deliver(batch: string): Promise<void> {
     const n = ++batches
+    const transferMs = CHARACTER_MS * batch.length
     for (let failures = 0; ;) {
       const headers = { [STREAM_HEADER]: `${address},${n},${mark}` }
       isPongDue = false
-      const late = AbortSignal.timeout(Math.ceil(POST_MS + CHARACTER_MS * batch.length))
+      const late = AbortSignal.timeout(Math.ceil(POST_MS + transferMs))
       try {
-        const response = await post(url + STREAM_PATH, batch, headers, AbortSignal.any([signal, late]))
-        if (response.status === 204) return
-        throw await errorOf(response)
+        return await withCopies(COPY_MS + transferMs, async (over) => {
+          const response = await post(
+            url + STREAM_PATH,
+            batch,
+            headers,
+            AbortSignal.any([signal, late, over]),
+          )
+          if (response.status !== 204) throw await errorOf(response)
+        })
       } catch (error) {
         const { status = 500, retryAfter = 1 } = error instanceof ClientError ? error : {}
         if (signal.aborted || (status !== 429 && (status < 500 || ++failures === ATTEMPTS))) throw error
@@ -136,6 +145,20 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
     },
     close: () => closing.abort(),
   }
+}
+
+/** Sends `request` again after each `everyMs` without an answer [batch-counts-once]. Only the first one can fail the whole. */
+function withCopies(everyMs: number, request: (over: AbortSignal) => Promise<void>): Promise<void> {
+  const over = new AbortController()
+  let timer: ReturnType<typeof setInterval>
+  return new Promise<void>((resolve, reject) => {
+    let sent = 1
+    request(over.signal).then(resolve, reject)
+    timer = setInterval(() => sent++ < ATTEMPTS && request(over.signal).then(resolve, () => {}), everyMs)
+  }).finally(() => {
+    clearInterval(timer)
+    over.abort()
+  })
 }
 
 const offerTo = (url: string): string => `${url}${STREAM_PATH}?${PROTOCOLS_PARAMETER}=${PROTOCOLS.join()}`

@@ -208,6 +208,83 @@ describe('[parts-retry-alone]', () => {
   })
 })
 
+describe('a gateway that waits in vain', () => {
+  const cutOff = (executed: string) => ({ ...UNAVAILABLE, executed, retryAfter: 1, data: { isCutOff: true } })
+
+  test('[refused-call-never-runs]: is left once it has refused all calls, and earlier attempts stay in doubt', async () => {
+    const { call, tell, all, lines, session } = played()
+    const outcomes = [call('sent'), call('unsent')]
+    await pass()
+    await tell({ kind: 'failed', n: 0 }, cutOff('unknown'))
+    outcomes.push(call('later'))
+    await tell({ kind: 'failed', n: 1 }, cutOff('no'))
+    await pass(100)
+    expect(lines).toHaveLength(2)
+    expect(all('call').map(({ n }) => n)).toEqual([0, 1, 0, 1, 2])
+    for (const n of [0, 1, 2]) await tell({ kind: 'failed', n }, cutOff('no'))
+    session.close()
+    expect(await Promise.all(outcomes)).toMatchObject(
+      ['unknown', 'no', 'no'].map((executed) => ({ executed })),
+    )
+  })
+
+  test('is tried ever more seldom while no gateway has a majority', async () => {
+    const { call, tell, all, lines } = played()
+    void call()
+    for (let ms = 0, refused = 0; ms < 30_000; ms += 50) {
+      await pass(50)
+      for (; refused < all('call').length; refused++) await tell({ kind: 'failed', n: 0 }, cutOff('no'))
+    }
+    expect(lines.length).toBeGreaterThan(8)
+    expect(lines.length).toBeLessThan(20)
+  })
+
+  test('[only-silence-is-overdue]: is not one whose method takes minutes', async () => {
+    const { call, beats, all, lines } = played()
+    void call()
+    await pass()
+    await beats(100)
+    expect([lines.length, all('call').length]).toEqual([1, 1])
+  })
+
+  test('is replaced by a spare, although the balancer chooses the lost machine twice more', async () => {
+    let dials = 0
+    const lost = { send() {}, close: vi.fn() }
+    const { call, tell, all } = played(
+      (connect) => (init) => ([2, 3].includes(++dials) ? { ...lost } : connect(init)),
+    )
+    const outcome = call()
+    await pass(3700)
+    expect(all('call')).toMatchObject([{ n: 0 }, { n: 0 }])
+    expect(lost.close).toHaveBeenCalledTimes(2)
+    await tell({ kind: 'result', n: 0 }, 'done')
+    expect(await outcome).toBe('done')
+  })
+
+  test('is kept if it speaks before a spare does', async () => {
+    let dials = 0
+    const slow = { send() {}, close: vi.fn() }
+    const { call, beats, all } = played((connect) => (init) => (++dials > 1 ? { ...slow } : connect(init)))
+    void call()
+    await pass(5900)
+    await beats(1)
+    expect([all('call').length, dials, slow.close.mock.calls.length]).toEqual([1, 6, 5])
+  })
+
+  test('[one-move-per-answer]: is not left again for a result whose first piece is slow', async () => {
+    const { call, lines } = played()
+    const outcome = call()
+    await pass(3100)
+    const value = 'x'.repeat(50_000)
+    for (const piece of piecesOf(encodeMessage({ kind: 'result', n: 0 }, encodeBody(value)))) {
+      await pass(5000)
+      lines[1]!.onMessage(piece)
+    }
+    expect(lines).toHaveLength(2)
+    expect(await outcome).toBe(value)
+  })
+})
+
 describe('[call-keeps-its-user]', () => {
   test.each(['token', 'cookie'])('when the %s changes during an outage', async (how) => {
     const { world, watch, show, call, all } = played()
