@@ -63,7 +63,7 @@ export const ERRORS = catalogue({
     http: AWAY,
   },
   CALL_EXPIRED: {
-    when: 'a late retry: the result was already forgotten or is of another version, or the call has no key and its peer had been declared dead',
+    when: 'a late retry: the result was already forgotten or is of another version, or a write has no key and its peer had been declared dead',
     http: [409, 'CALL_EXPIRED', 'The result of this call is no longer known.'],
   },
   TAKEN: {

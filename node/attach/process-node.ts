@@ -123,7 +123,7 @@ class ProcessNode {
   readonly #peers = new Set<RealNode>()
   readonly #listeners = new Set<NodeListener>()
   /** Each gives a peer the gateway's handler for one kind of request. */
-  readonly #answers = new Map<string, (peer: RealNode) => void>()
+  readonly #routed = new Map<unknown, (peer: RealNode) => void>()
   /** What has to end with the node. */
   readonly #stops: (() => void)[] = []
   #tenancy: Tenancy
@@ -317,7 +317,7 @@ class ProcessNode {
 
   #assembled(peer: RealNode): () => void {
     this.#peers.add(peer)
-    for (const register of this.#answers.values()) register(peer)
+    for (const register of this.#routed.values()) register(peer)
     for (const listener of this.#listeners) this.#listenAt(peer, listener)
     return () => {
       this.#peers.delete(peer)
@@ -521,11 +521,14 @@ class ProcessNode {
 
   readonly [ROUTE]: PeerRoute = {
     mesh: () => this[MESH],
-    answer: (request, handler) => {
-      const register = (peer: RealNode): void => peer[MESH].answer(request, handler)
-      this.#answers.set(request.kind, register)
-      for (const peer of this.#peers) register(peer)
-    },
+    answer: (request, handler) => this.#route(request.kind, (peer) => peer[MESH].answer(request, handler)),
+    onCutOff: (listener) => this.#route(listener, (peer) => peer[MESH].onCutOff(listener)),
+  }
+
+  /** Runs `register` for each present and later peer, in place of the one that had this key. */
+  #route(key: unknown, register: (peer: RealNode) => void): void {
+    this.#routed.set(key, register)
+    for (const peer of this.#peers) register(peer)
   }
 
   /** The status is that of the machine, so only its holder knows it. */

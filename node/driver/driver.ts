@@ -52,6 +52,7 @@ import { Background } from '../scheduling/background.ts'
 import { CallFrames } from './call-frames.ts'
 import { CatchUps } from './catch-ups.ts'
 import { HybridClock } from './hybrid-clock.ts'
+import { MajorityWatch } from './majority-watch.ts'
 import {
   Fenced,
   type MeshHandle,
@@ -146,6 +147,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   )
   readonly #requests: PeerRequests
   readonly #catchUps: CatchUps
+  readonly #majority = new MajorityWatch(this)
   readonly #registryListeners: ((state: RegistryState) => void)[] = []
   readonly #wayListeners: ((peer: PeerId, way: Reachability) => void)[] = []
   readonly #fencedListeners: ((old: BootId, boot: BootId) => void)[] = []
@@ -338,6 +340,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   get hearsHead(): boolean {
     return this.#core?.hearsHead === true
   }
+  get isCutOff(): boolean {
+    return this.#majority.isCutOff
+  }
   get isHead(): boolean {
     return this.#core?.isHead === true
   }
@@ -490,6 +495,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   onWay(listener: (peer: PeerId, way: Reachability) => void): void {
     this.#wayListeners.push(listener)
   }
+  onCutOff(listener: () => void): void {
+    this.#majority.listeners.push(listener)
+  }
   onFenced(listener: (old: BootId, boot: BootId) => void): void {
     this.#fencedListeners.push(listener)
   }
@@ -596,6 +604,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #tick = (): void => {
     this.#input({ type: 'tick' })
     this.quota.follow(this.members())
+    this.#majority.look(this.now)
     if (this.isHead) this.#recordClockStep()
     if (this.admitted) this.retained.expire()
   }

@@ -106,6 +106,8 @@ export interface MeshHandle extends Stoppable {
   mostAcknowledged(log: LogKey, store: StoreId): number
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
+  /** This peer knows that it has no majority (majority-watch.ts). */
+  readonly isCutOff: boolean
   /** Only an attached peer has this. While its holder does not answer, it returns a sentence that names the holder and the remedy. */
   readonly silentHolder?: (() => string | undefined) | undefined
   readonly settings: MeshSettings
@@ -172,6 +174,8 @@ export interface MeshHandle extends Stoppable {
   onSuggestedMove(mayMove: (actor: ActorKey) => boolean): void
   /** Unanswered frames to that peer may be lost. `forwarding` is reported again and again. */
   onWay(listener: (peer: PeerId, way: Reachability) => void): void
+  /** {@link isCutOff} has become true. */
+  onCutOff(listener: () => void): void
   /** This boot was fenced: drop every actor at once, and acknowledge nothing more. `boot` is the new one. */
   onFenced(listener: (old: BootId, boot: BootId) => void): void
   /** A journal was rolled: actors whose newest record is in `from` should be copied into `to` in the background. */

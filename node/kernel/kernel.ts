@@ -491,6 +491,7 @@ export class Kernel {
       (actor) => this.#modules.every((module) => module.mayMove?.(actor) ?? true) && this.host.mayMove(actor),
     )
     this.#mesh.onWay((peer, way) => this.client.wayChanged(peer, way))
+    this.#mesh.onCutOff(() => this.client.letGo())
     this.#mesh.onRolled((from) => {
       this.#hosting.journals.rolled()
       this.host.rolled(from)

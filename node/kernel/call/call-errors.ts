@@ -198,6 +198,11 @@ export const repeatedTooLate = ({ key }: Target): MeshError<'MESH_UNAVAILABLE'> 
     { executed: 'unknown' },
   )
 
+export const withoutMajority = ({ key }: Target, executed: Executed): MeshError<'MESH_UNAVAILABLE'> =>
+  new MeshError('MESH_UNAVAILABLE', `this peer has no majority. Call ${key} through another one`, {
+    executed,
+  })
+
 export function callerGone({ id }: CallFrame, executed: Executed): Answer {
   const why = `the mesh has replaced the caller of call ${id.n}. The call is refused, so that it is never executed twice`
   return { kind: 'expired', why, executed }

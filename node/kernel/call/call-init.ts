@@ -61,6 +61,8 @@ export interface OutgoingCallInit extends Pick<CallFrame, CopiedFields> {
   readonly onOutage?: OutageListener
   /** For a send of the app, which may have misspelled the type: the send fails if no peer has that class, and does not wait. */
   readonly needsKnownType?: boolean
+  /** See the option `LETS_GO`. */
+  readonly letsGo?: true
   /** The call began after `Client.shut`, so it is never sent, and fails when the node closes. */
   readonly isTooLate?: true
 }

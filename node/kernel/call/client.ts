@@ -41,7 +41,7 @@ import {
 import type { CallServices, OutgoingCallInit } from './call-init.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
 import { withExecuted } from './executed.ts'
-import { type InternalOptions, ON_COST, STORED_FOR } from './internal-options.ts'
+import { type InternalOptions, LETS_GO, ON_COST, STORED_FOR } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
 import { isReplayed, mayWrite, requestOf } from './nested-calls.ts'
@@ -163,6 +163,10 @@ export class CallClient {
   }
   #tellOfRegistry(): void {
     for (const call of this.#all()) call.registryChanged()
+  }
+  /** This peer has become cut off. */
+  letGo(): void {
+    for (const call of this.#calls.keys()) call.letGo()
   }
   wayChanged(peer: PeerId, way: Reachability): void {
     for (const call of this.#all()) call.wayChanged(peer, way)
@@ -321,6 +325,7 @@ export class CallClient {
         ? { system: true as const }
         : (options[STORED_FOR] ?? { versions: target.versions })),
       ...(options[ON_COST] && { onCost: options[ON_COST] }),
+      ...(options[LETS_GO] && { letsGo: true as const }),
       ...(options.mustExist && { mustExist: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(key ? { key } : options.keyOwner !== undefined && { owner: ownerOf(options) }),

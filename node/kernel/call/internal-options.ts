@@ -5,6 +5,7 @@ import type { CallOptions } from '../../api/call-options.ts'
 
 export const SESSION: unique symbol = Symbol.for('actor-mesh: session')
 export const ON_COST: unique symbol = Symbol.for('actor-mesh: onCost')
+export const LETS_GO: unique symbol = Symbol.for('actor-mesh: letsGo')
 export const NO_HUGE_STATES: unique symbol = Symbol.for('actor-mesh: noHugeStates')
 export const STORED_FOR: unique symbol = Symbol.for('actor-mesh: storedFor')
 
@@ -20,6 +21,8 @@ export interface InternalOptions extends CallOptions {
    * and in index functions. For a query, it gets an estimate from the rows and bytes that were read.
    */
   readonly [ON_COST]?: (ms: number) => void
+  /** The caller can try another peer. So the call fails with `MESH_UNAVAILABLE` once this peer is cut off, and does not wait. */
+  readonly [LETS_GO]?: boolean
   /** A read of states fails with `TOO_LARGE` instead of fetching a state that no frame can carry. */
   readonly [NO_HUGE_STATES]?: boolean
   /** The call delivers a stored send, whose result nobody reads. Its host converts the arguments from that `version`. */

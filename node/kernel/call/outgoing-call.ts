@@ -26,6 +26,7 @@
 //   the call was sent, and had not received the call before.
 // - [keyed-call-survives-fencing] A keyed call gets another ID from the next boot even if it may have been executed, because its
 //   key makes it a repeat. `REPEAT_MS` ends these repeats long before the actor can forget the key.
+// - [read-survives-fencing] So does a read of the app, which changes nothing however often it runs.
 // - [wake-on-relevant-change] A waiting call wakes when the registry says something new about its own shard, or a peer gets a
 //   link. Other changes do not wake it: after a loss, thousands of calls wait while thousands of changes arrive.
 // - [retries-take-turns] A call that was sent before waits for its turn before it is sent again (retries.ts). So does a new call
@@ -63,7 +64,15 @@ import { type Reachability, registryOf } from '../../driver/mesh-handle.ts'
 import { NO_LIMIT_MS, Signal, sleep, within } from '../../ports/timing.ts'
 import type { Answer, AwaitedAnswer, ErrorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame, typeOfError } from '../messages/remote-error.ts'
-import { cancelled, halted, repeatedTooLate, retriesUsedUp, timedOut, unavailable } from './call-errors.ts'
+import {
+  cancelled,
+  halted,
+  repeatedTooLate,
+  retriesUsedUp,
+  timedOut,
+  unavailable,
+  withoutMajority,
+} from './call-errors.ts'
 import { type CallServices, frameOf, type OutgoingCallInit } from './call-init.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { AnswerListener } from './exchange.ts'
@@ -210,6 +219,8 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     this.#lookAt = lookAt
     const { signal } = this.#init
     if (signal?.aborted) return this.handleEvent()
+    if (this.#services.mesh.isCutOff) this.letGo()
+    if (this.#isOver) return
     signal?.addEventListener('abort', this)
     this.#services.unused.sendWaiting(this.to) // [first-calls-keep-order]
     if (this.#sendAtOnce()) lookAt(this.dueAt)
@@ -324,6 +335,14 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
     const { target, method, signal } = this.#init
     this.#cancelAtHost()
     this.#end(undefined, cancelled(target, method, signal, this.#executed))
+  }
+
+  /**
+   * Ends a call whose caller can try another peer [cut-off-peer-lets-go]. The host is not told: it would keep the error of the
+   * cancelled method as the answer to the caller's repeat.
+   */
+  letGo(): void {
+    if (this.#init.letsGo) this.#end(undefined, withoutMajority(this.#init.target, this.#executed))
   }
 
   /** Tells only the host of the latest attempt, because the earlier hosts no longer own the actor. */
@@ -569,7 +588,7 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   /** The caller in the call's ID is over. Throws, unless [new-id-only-if-unexecuted] or [keyed-call-survives-fencing] applies. */
   #expire(why: string, executed: Executed): void {
     const mayHaveRun = executed === 'unknown' || this.#hadOtherHosts || this.#reliesOnKey
-    if (this.#init.identity !== undefined || (mayHaveRun && this.#init.key === undefined)) {
+    if (this.#init.identity !== undefined || (mayHaveRun && !this.#isRepeatable)) {
       this.isFinal = true
       throw new MeshError('CALL_EXPIRED', why, { executed: 'unknown' })
     }
@@ -724,6 +743,12 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   get #mayBeRepeat(): boolean {
     const { identity } = this.#init
     return identity !== undefined && !identity.isNew
+  }
+  /** [keyed-call-survives-fencing], [read-survives-fencing] */
+  get #isRepeatable(): boolean {
+    const { key, target, method, chain, system, transaction } = this.#init
+    const isOfApp = chain.length === 0 && !system && !transaction
+    return key !== undefined || (isOfApp && target.info?.readOnly.has(method) === true)
   }
   get #executed(): Executed {
     return this.#attempts > 0 || this.#mayBeRepeat ? 'unknown' : 'no'

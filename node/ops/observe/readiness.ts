@@ -185,6 +185,7 @@ export class Readiness {
 
   async #whyNoHead(): Promise<string | undefined> {
     const driver = this.#driver
+    if (driver.isCutOff) return 'this peer has no majority. If this persists, "mesh status" says what to do'
     const answers = await Promise.allSettled([
       driver.catchUp(CHECK_MS),
       pollUntil(this.#clock, () => driver.hearsHead, CHECK_MS, this.#isEnding),

@@ -136,7 +136,8 @@ async function respond(
   const { status, headers, body, payer } = reply
   if (!incoming.complete)
     linger(incoming, (bytes) => (payer ? payer.bytes.pay(bytes) : guard.seats.discarded(bytes)))
-  if (status === 307) headers['connection'] = 'close' // A balancer of TCP picks a gateway only for a new connection.
+  // A balancer of TCP picks a gateway only for a new connection.
+  if (status === 307 || (status === 503 && guard.cutOff.isCutOff)) headers['connection'] = 'close'
   if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body))
   if (body instanceof ReadableStream) {
     if (response.destroyed) return body.cancel()
@@ -187,6 +188,7 @@ async function upgrade(
     const socketServer = await socketServerOf(guard, protocol)
     const admitted = isRaw ? await admitRawClient(guard, taken, request, visit) : undefined
     seats.checkOpen()
+    if (isRaw) guard.cutOff.check() // Our client learns it from a message, because browsers hide a handshake's status.
     if (taken.evicted) throw taken.evicted
     socketServer.handleUpgrade(incoming, raw, head, (socket) => {
       raw.off('close', free)

@@ -24,6 +24,7 @@ export async function eventStream(
   } = guard
   const { budget, encoding } = admitted
   seats.checkOpen()
+  guard.cutOff.check()
   if (seat.evicted) throw seat.evicted
   const unread = budget.hold(0)
   let newest: State

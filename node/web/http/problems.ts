@@ -53,6 +53,11 @@ export const offeredElsewhere = (): RequestRefused =>
     { data: { isElsewhere: true } },
   )
 
+export const cutOff = (): RequestRefused =>
+  new RequestRefused('UNAVAILABLE', 'This gateway is cut off from its mesh. Try another one.', {
+    data: { isCutOff: true },
+  })
+
 export const forbidden = (): RequestRefused => new RequestRefused('FORBIDDEN', 'You may not do this.')
 
 /** In JavaScript, an app can make a MeshError with any code. */

@@ -133,13 +133,14 @@ test('without onResume, a socket closes with 1012 when the host of its actor die
   expect(await closed).toMatch('1012')
 })
 
-test('a socket closes with 1013 when its gateway has been cut off from the host for 20 s', async () => {
+test('a socket closes with 1013 when its gateway is cut off, and a new one is refused', async () => {
   const { rawSocket, mesh } = await play({ peers: 3 })
   const { heard, closed } = await rawSocket('Arena/a?as=ada')
   await expect.poll(() => heard, SOON).toHaveLength(1)
   await mesh.partition(...mesh.peers)
-  await mesh.advance('30 seconds')
-  expect(await closed).toMatch('1013')
+  await mesh.advance('4 seconds')
+  expect(await closed).toMatch('1013 This gateway is cut off')
+  await expect(rawSocket('Arena/a?as=ada')).rejects.toThrow('503')
 })
 
 test('a refusal by the actor, a ban and the end of the gateway close the socket', async () => {

@@ -38,6 +38,9 @@ export interface HttpReply {
 /** Passes on the chunks of a body until `take` returns false. Rejects if the client is gone. */
 export type ReadBody = (take: (chunk: Uint8Array) => boolean) => Promise<void>
 
+/** For a proxy, which cannot read the body of a 503: it may pass this request to another gateway, even a POST without a key. */
+const EXECUTED_HEADER = 'mesh-executed'
+
 const EVENTS = 'text/event-stream'
 /** A larger answer is handed over in pieces of this size. */
 const PIECE_BYTES = 64 * 1024
@@ -171,7 +174,7 @@ async function serveStream(
     // Hundreds of requests can be admitted before the first of their bodies is paid.
     const holding = budget.hold(batch.length)
     await budget
-      .batchTurn((shortage) => streams.forward(address, login.user.id, batch, shortage))
+      .batchTurn((shortage) => guard.cutOff.during(streams.forward(address, login.user.id, batch, shortage)))
       .finally(() => holding(0))
     return { status: 204, headers: {}, body: null }
   }
@@ -340,6 +343,7 @@ export const problemReply = (
     ...headersFor('application/problem+json'),
     ...HEADERS_OF_STATUS[problem.status],
     ...(problem.retryAfter && { 'retry-after': String(problem.retryAfter) }),
+    ...(problem.code === 'UNAVAILABLE' && problem.executed === 'no' && { [EXECUTED_HEADER]: 'no' }),
   },
   body: problemText(problem, encoding),
 })

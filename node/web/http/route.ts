@@ -4,7 +4,7 @@ import { type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { MESH, type MeshHandle } from '../../driver/mesh-handle.ts'
 import { bootsOn } from '../../driver/presence.ts'
 
-export interface PeerRoute extends Pick<MeshHandle, 'answer'> {
+export interface PeerRoute extends Pick<MeshHandle, 'answer' | 'onCutOff'> {
   /** Of the present peer. */
   mesh(): MeshHandle
 }
@@ -19,7 +19,8 @@ export function routeOf(node: object): PeerRoute {
   const lasting: PeerRoute | undefined = Reflect.get(node, ROUTE)
   if (lasting !== undefined) return lasting
   const mesh: MeshHandle = Reflect.get(node, MESH)
-  if (!routes.has(mesh)) routes.set(mesh, { mesh: () => mesh, answer: mesh.answer.bind(mesh) })
+  if (!routes.has(mesh))
+    routes.set(mesh, { mesh: () => mesh, answer: mesh.answer.bind(mesh), onCutOff: mesh.onCutOff.bind(mesh) })
   return routes.get(mesh)!
 }
 

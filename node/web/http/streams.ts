@@ -6,7 +6,6 @@
 import { randomUUID } from 'node:crypto'
 import { count, object, oneOf, optional, text } from '../../../checkpoint/shapes.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
-import { missingRegistryReplicas } from '../../driver/presence.ts'
 import { RequestRefused } from './problems.ts'
 import { BEAT_MS, STREAM_HEADER } from './protocol.ts'
 import { type PeerRoute, peersOn, routeOf } from './route.ts'
@@ -47,8 +46,6 @@ export class Streams {
     { readonly socket: StreamSocket; readonly user: () => string | undefined }
   >()
 
-  #isCutOff: boolean | undefined
-
   /** All gateways of a node share one. */
   static of(node: object): Streams {
     const route = routeOf(node)
@@ -59,20 +56,6 @@ export class Streams {
   private constructor(route: PeerRoute) {
     this.#route = route
     route.answer(BATCH, (batch) => this.#receive(batch))
-  }
-
-  /**
-   * The peer has lost most of its mesh, so another gateway may reach more actors. One timer sends the heartbeats of many
-   * sockets, which share one look at the members.
-   */
-  get isCutOff(): boolean {
-    if (this.#isCutOff === undefined)
-      queueMicrotask(() => {
-        this.#isCutOff = undefined
-      })
-    const mesh = this.#route.mesh()
-    this.#isCutOff ??= !mesh.admitted || missingRegistryReplicas(mesh).length > 0
-    return this.#isCutOff
   }
 
   async #receive({ stream, user, n, mark, messages, shortage }: MessageBatch): Promise<BatchReceipt> {
