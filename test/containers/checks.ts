@@ -9,12 +9,15 @@ import { EXIT } from '../../cli/helpers/exit-codes.ts'
 import { ROOT } from '../package/install.ts'
 import { BROKEN, NEW, NEW_TEXT } from './images.ts'
 import { type Machine, until } from './lab.ts'
-import type { Tally } from './visitors.ts'
+import type { Experience, Tally } from './visitors.ts'
 
 /** The load begins this long before an action, and ends this long after it. */
 const MARGIN_MS = 5000
 /** Longer than the proxy and the mesh need to give a machine up. */
 export const OUTAGE_MS = 20_000
+
+/** The longest call of our client during a fault. A peer counts as lost after half of this. */
+const FAILOVER_MS = 5000
 
 export const report = (line: string): void => void process.stdout.write(`${line}\n`)
 
@@ -47,12 +50,12 @@ export class Site {
 
   /** An action of the operator, which no visitor may notice. */
   planned(title: string, action: () => Promise<unknown>): Promise<void> {
-    return this.#underLoad(title, action, ({ failures }) => failures.length === 0)
+    return this.#underLoad(title, action, ({ plain }) => plain.failures.length === 0)
   }
 
-  /** A fault, which may fail the requests that it meets. */
+  /** A fault, which may fail the plain requests that it meets. Our client only takes longer. */
   unplanned(title: string, action: () => Promise<unknown>): Promise<void> {
-    return this.#underLoad(title, action, () => true)
+    return this.#underLoad(title, action, ({ client }) => client.longest.ms < FAILOVER_MS)
   }
 
   /** A bad tally fails the command only at its end, since the later steps are still worth seeing. */
@@ -69,16 +72,23 @@ export class Site {
         .finally(() => this.#operator.write(stopFile, '')),
     ])
     const tally: Tally = JSON.parse(printed)
-    const { calls, pageLoads, failures, longest, lost, doubled } = tally
-    const isOk = lost === 0 && doubled === 0 && accepts(tally)
+    const { plain, client, lost, doubled } = tally
+    const isOk = lost === 0 && doubled === 0 && client.failures.length === 0 && accepts(tally)
     if (!isOk) process.exitCode = 1
-    report(`${isOk ? 'ok    ' : 'FAILED'} ${title}, in ${Math.round((Date.now() - start) / 1000)} s`)
     report(
-      `       ${calls} calls and ${pageLoads} page loads: ${failures.length} failed, ${lost} lost, ${doubled} doubled. The longest request took ${longest.ms} ms, in second ${longest.second}`,
+      `${isOk ? 'ok    ' : 'FAILED'} ${title}, in ${Math.round((Date.now() - start) / 1000)} s: ${lost} calls lost, ${doubled} doubled`,
     )
-    for (const [why, alike] of Map.groupBy(failures, ({ why }) => why))
-      report(`       ${alike.length} in seconds ${[...new Set(alike.map(({ second }) => second))]}: ${why}`)
+    reportExperience('our client', client)
+    reportExperience('plain HTTP', plain)
   }
+}
+
+function reportExperience(who: string, { requests, failures, longest }: Experience): void {
+  report(
+    `       ${who}: ${failures.length} of ${requests} failed. The longest took ${longest.ms} ms, in second ${longest.second}`,
+  )
+  for (const [why, alike] of Map.groupBy(failures, ({ why }) => why))
+    report(`         ${alike.length} in seconds ${[...new Set(alike.map(({ second }) => second))]}: ${why}`)
 }
 
 /** `printed` reads the output of `mesh dash`, whose address must work on `machine`. */

@@ -1,6 +1,6 @@
 // `node visitors.ts <origin> <file>`: uses the starter until the file exists, and then prints a `Tally` as JSON.
 // The visitors are as plain as curl and a browser. They repeat nothing, since a retry would hide a request that has failed.
-// Only the pages that stay open use our client.
+// A third of the calls, and the pages that stay open, use our client, on both of its transports.
 
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -11,24 +11,31 @@ import { createClient } from '../../node/web/client/index.ts'
 import type { gateway } from '../../starter/mesh.ts'
 import { NEW_METHOD, NEW_TEXT } from './images.ts'
 
+/** What one kind of visitor has seen. `second`: when a request began. */
+export interface Experience {
+  requests: number
+  readonly failures: { readonly why: string; readonly second: number }[]
+  longest: { readonly ms: number; readonly second: number }
+}
+
 export interface Tally {
-  readonly calls: number
-  readonly pageLoads: number
-  /** `second`: when the request began. */
-  readonly failures: readonly { readonly why: string; readonly second: number }[]
-  readonly longest: { readonly ms: number; readonly second: number }
+  readonly plain: Experience
+  readonly client: Experience
   /** Answered calls whose note is missing, or has another ID than the answer. */
   readonly lost: number
   /** Calls whose note is there more than once, whether they were answered or not. */
   readonly doubled: number
 }
 
-const CALLS_PER_SECOND = 20
-const CALLS_PER_PAGE_LOAD = 5
+const CALLS_PER_SECOND = 30
+const CALLS_PER_PAGE_LOAD = 7
+const CALLS_PER_CLIENT_CALL = 3
 /** Each has a budget of its own. */
 const VISITORS = 40
 /** Enough for each peer to have one, most likely. */
 const OPEN_PAGES = 9
+/** The same for each transport. */
+const CALLING_CLIENTS = 12
 const BOARDS_AT_ONCE = 20
 /** Fewer than a board keeps, so that each call can be looked up in the end. */
 const NOTES_PER_BOARD = 50
@@ -41,15 +48,37 @@ const start = performance.now()
 /** With a timeout, the agent heeds the server's `Keep-Alive` header. */
 const keptAlive = new Agent({ keepAlive: true, timeout: TIMEOUT_MS })
 
-const failures: Tally['failures'][number][] = []
-let longest = { ms: 0, second: 0 }
+const clients = Array.from({ length: CALLING_CLIENTS }, (_, n) =>
+  createClient<typeof gateway>({ url: `${origin}/mesh`, ...(n % 2 === 1 && { transport: 'http' }) }),
+)
+
+const noExperience = (): Experience => ({ requests: 0, failures: [], longest: { ms: 0, second: 0 } })
+const seen = { plain: noExperience(), client: noExperience() }
 /** For each board, the texts that were sent, with the IDs in their answers. */
 const boards = new Map<string, Map<string, number | undefined>>()
 
-/** Resolves with the body, or with undefined after a failure. Every other visitor opens a connection for each request. */
-async function send(visitor: number, path: string, args?: readonly unknown[]): Promise<string | undefined> {
+/** Resolves like `ask`, or with undefined after a failure. */
+async function noted<Answer>(
+  experience: Experience,
+  what: string,
+  ask: () => Promise<Answer>,
+): Promise<Answer | undefined> {
   const began = performance.now()
   const second = Math.floor((began - start) / 1000)
+  experience.requests++
+  try {
+    return await ask()
+  } catch (error) {
+    experience.failures.push({ why: `${what}: ${(error as Error).message}`, second })
+    return undefined
+  } finally {
+    const ms = Math.round(performance.now() - began)
+    if (ms > experience.longest.ms) experience.longest = { ms, second }
+  }
+}
+
+/** Resolves with the body, or with undefined after a failure. Every other visitor opens a connection for each request. */
+function send(visitor: number, path: string, args?: readonly unknown[]): Promise<string | undefined> {
   const address = `10.0.1.${1 + visitor}`
   const options = {
     method: args ? 'POST' : 'GET',
@@ -63,7 +92,7 @@ async function send(visitor: number, path: string, args?: readonly unknown[]): P
     new Promise<IncomingMessage>((resolve, reject) =>
       request(url, options, resolve).on('error', reject).end(JSON.stringify(args)),
     )
-  try {
+  return noted(seen.plain, path.split('/').at(-1) || path, async () => {
     let response = await ask(new URL(path, origin))
     // A gateway of the old release sends the caller of a new method on, and gives up before a browser would.
     while (response.statusCode === 307) {
@@ -74,22 +103,22 @@ async function send(visitor: number, path: string, args?: readonly unknown[]): P
     if (response.statusCode !== 200)
       throw new Error(`${response.statusCode} ${body.replace(/\s+/g, ' ').slice(0, 200)}`)
     return body
-  } catch (error) {
-    failures.push({ why: `${path.split('/').at(-1) || path}: ${(error as Error).message}`, second })
-    return undefined
-  } finally {
-    const ms = Math.round(performance.now() - began)
-    if (ms > longest.ms) longest = { ms, second }
-  }
+  })
 }
 
 async function addNote(n: number): Promise<void> {
   const generation = Math.floor(n / (BOARDS_AT_ONCE * NOTES_PER_BOARD))
-  const board = `/mesh/Board/${run}-${generation}-${n % BOARDS_AT_ONCE}`
+  const board = `${run}-${generation}-${n % BOARDS_AT_ONCE}`
   const notes = boards.get(board) ?? new Map()
   boards.set(board, notes)
-  const answer = await send(n % VISITORS, `${board}/add`, [`note ${n}`])
-  notes.set(`note ${n}`, answer && Number(answer))
+  const text = `note ${n}`
+  if (n % CALLS_PER_CLIENT_CALL === 0) {
+    const ref = clients[(n / CALLS_PER_CLIENT_CALL) % CALLING_CLIENTS]!.actor('Board', board)
+    notes.set(text, await noted(seen.client, 'add', () => ref.with({ timeoutMs: TIMEOUT_MS }).add(text)))
+  } else {
+    const answer = await send(n % VISITORS, `/mesh/Board/${board}/add`, [text])
+    notes.set(text, answer && Number(answer))
+  }
 }
 
 /**
@@ -131,8 +160,8 @@ if (!areLive) throw new Error('a page that was open all the time does not show a
 let lost = 0
 let doubled = 0
 for (const [n, [board, sent]] of [...boards].entries()) {
-  const view = await send(n % VISITORS, `${board}/view`, [])
-  if (view === undefined) throw new Error(`${board} cannot be checked: ${failures.at(-1)!.why}`)
+  const view = await send(n % VISITORS, `/mesh/Board/${board}/view`, [])
+  if (view === undefined) throw new Error(`${board} cannot be checked: ${seen.plain.failures.at(-1)!.why}`)
   const notes: readonly { readonly id: number; readonly text: string }[] = JSON.parse(view).notes
   for (const [text, id] of sent) {
     const found = notes.filter((note) => note.text === text)
@@ -140,6 +169,6 @@ for (const [n, [board, sent]] of [...boards].entries()) {
     if (found.length > 1) doubled++
   }
 }
-const tally: Tally = { calls, pageLoads, failures, longest, lost, doubled }
+const tally: Tally = { ...seen, lost, doubled }
 // Node would wait a quarter of an hour for a lost machine to confirm that its WebSockets are closed.
 process.stdout.write(JSON.stringify(tally), () => process.exit())

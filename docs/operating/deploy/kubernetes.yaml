@@ -100,8 +100,8 @@ spec:
           readinessProbe:
             httpGet: { path: /servingz, port: metrics }
             timeoutSeconds: 5
-            # By default, a peer that is cut off from the others would get requests for another 30 s.
-            periodSeconds: 2
+            # A peer that is cut off from the others answers 503, here and to each call. By default, it would get calls for another 30 s.
+            periodSeconds: 1
             failureThreshold: 2
           # The peer's memory budget is three quarters of this limit, unless --memory says otherwise.
           # The peer's workers share the limit, so add what their models and native libraries take.
