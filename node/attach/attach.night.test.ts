@@ -729,3 +729,40 @@ test('the gateways of all processes share their event streams, and each process 
   await nodes[1]!.leave()
   await soon(health).toBe(200)
 })
+
+test.each([1, 3])(
+  '[restart-is-no-cut]: the gateway of an attached process serves through take-overs, in a mesh of %i',
+  { timeout: 120_000 },
+  async (machines) => {
+    const { start, spawn } = await machine({ host: true })
+    const first = await spawn()
+    const node = await start()
+    const gateway = createGateway(node, {
+      user: () => ({ id: 'ada' }),
+      actors: (expose) => ({ Purse: expose(Purse, { allow: () => true, methods: { add: [] } }) }),
+    })
+    const add = async () => {
+      const headers = { 'idempotency-key': crypto.randomUUID() }
+      return gateway.fetch(new Request('http://localhost/mesh/Purse/ada/add', { method: 'POST', headers }))
+    }
+    const others = []
+    for (let n = 1; n < machines; n++) {
+      const other = await machine({ invite: await node.admin.members.invite(), keep: true })
+      others.push(await other.spawn())
+    }
+    await soon(() => meshOf(node).pointer?.replicas.length).toBe(machines)
+    const ended = first.end()
+    do expect((await add()).status).toBe(200)
+    while (!holds(node))
+    await ended
+    expect((await add()).status).toBe(200)
+    if (others.length === 0) return
+
+    // [cut-off-peer-lets-go] holds for the peer that the process has now, and for one that is attached to that.
+    const attached = await start()
+    await Promise.all(others.map(({ end }) => end()))
+    expect(await (await add()).json()).toMatchObject({ status: 503, data: { isCutOff: true } })
+    await soon(() => meshOf(attached).isCutOff).toBe(true)
+    expect(await (await add()).json()).toMatchObject({ status: 503, executed: 'no' })
+  },
+)

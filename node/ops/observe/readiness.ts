@@ -185,13 +185,14 @@ export class Readiness {
 
   async #whyNoHead(): Promise<string | undefined> {
     const driver = this.#driver
-    if (driver.isCutOff) return 'this peer has no majority. If this persists, "mesh status" says what to do'
+    const why = 'no head answers. If this persists, "mesh status" says what to do'
+    if (driver.isCutOff) return why // [cut-off-peer-lets-go]
     const answers = await Promise.allSettled([
       driver.catchUp(CHECK_MS),
       pollUntil(this.#clock, () => driver.hearsHead, CHECK_MS, this.#isEnding),
     ])
     const isAnswered = driver.hearsHead && answers[0].status === 'fulfilled'
-    return isAnswered ? undefined : 'no head answers. If this persists, "mesh status" says what to do'
+    return isAnswered ? undefined : why
   }
 
   async #check(): Promise<readonly StopObstacle[]> {
