@@ -35,6 +35,7 @@ function step(program: string, ...args: string[]): void {
 step('git', 'clone', '--quiet', ROOT, '.')
 step('npm', 'ci')
 step('npm', 'run', 'test:containers') // First, because it stops at once if it lacks root or a program.
+step('npm', 'run', 'test:power')
 step('bash', '.ci/run', '--night')
 step('npm', 'run', 'test:package')
 step('git', 'checkout', '--quiet', '.') // That has written its table into a document.

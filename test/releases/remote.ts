@@ -24,8 +24,15 @@ export class Remote<Offered extends Requests> {
   readonly #serving = Promise.withResolvers<unknown>()
   readonly #waiting = new Map([[0, this.#serving]])
 
-  constructor(program: URL, args: readonly string[], env: NodeJS.ProcessEnv = {}) {
-    const options = { silent: true, execArgv: [], env: { ...process.env, ...env } }
+  /** `command` is put before Node.js, and must exec it. */
+  constructor(
+    program: URL,
+    args: readonly string[],
+    env: NodeJS.ProcessEnv = {},
+    command: readonly string[] = [],
+  ) {
+    const [execPath, ...execArgv] = [...command, process.execPath]
+    const options = { silent: true, execPath, execArgv, env: { ...process.env, ...env } }
     this.#child = fork(program, args, { ...options, serialization: 'advanced' })
     for (const stream of [this.#child.stdout!, this.#child.stderr!])
       stream.on('data', (text: Buffer) => {

@@ -30,6 +30,7 @@ export const unshare = (privilege: Privilege): readonly string[] =>
 export class Namespace {
   readonly #holder: ChildProcess
   readonly #privilege: Privilege
+  #hasOwnMounts = false
 
   private constructor(holder: ChildProcess, privilege: Privilege) {
     this.#holder = holder
@@ -38,6 +39,12 @@ export class Namespace {
 
   static make(privilege: Privilege): Promise<Namespace> {
     return Namespace.#hold(unshare(privilege), privilege)
+  }
+  /** Needs root. What is mounted in here stays in here, and shared mounts from outside still arrive. */
+  static async withOwnMounts(): Promise<Namespace> {
+    const namespace = await Namespace.#hold([...unshare('root'), '--mount', '--propagation=slave'], 'root')
+    namespace.#hasOwnMounts = true
+    return namespace
   }
   /** Makes another namespace that this one may connect with its own. */
   beside(): Promise<Namespace> {
@@ -67,6 +74,7 @@ export class Namespace {
       'nsenter',
       ...(this.#privilege === 'root' ? [] : ['--preserve-credentials', of('user')]),
       of('net'),
+      ...(this.#hasOwnMounts ? [`--mount=/proc/${this.pid}/ns/mnt`] : []),
     ]
   }
 
