@@ -29,6 +29,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     'imports and restores of states above 64 MiB',
     'restores that know transactions, and make calls wait',
     'errors for the writes of a method whose trail is too large',
+    'fewer requests of an idle mesh to its bucket',
   ],
 }
 

@@ -4,7 +4,7 @@
 import { zstdDecompressSync } from 'node:zlib'
 import { expect, test, vi } from 'vitest'
 import { Cipher } from '../checkpoint/archive/cipher.ts'
-import { MemoryObjects, StoreUnavailable } from '../checkpoint/archive/object-store.ts'
+import { type ListingHints, MemoryObjects, StoreUnavailable } from '../checkpoint/archive/object-store.ts'
 import { PATIENCE_MS } from '../checkpoint/archive/requests.ts'
 import { Timelines } from '../checkpoint/archive/timelines.ts'
 import { stampOf } from '../checkpoint/records/records.ts'
@@ -20,6 +20,7 @@ import {
   lengthOf,
   newestIn,
   type PlacedBlock,
+  RESTING_LEASE_MS,
   reachOf,
   verifyObjects,
 } from '../node/modules/past/index.ts'
@@ -34,6 +35,8 @@ import { takeBackup } from './backup.ts'
 import { Ledger, type LedgerState } from './ledger.ts'
 
 const DAY_MS = 86_400_000
+const HOUR_MS = 3600_000
+const AS_OF_0_6: ActorMeshOptions = { meshVersion: 1 }
 
 async function archivedMesh(peers: number, options: ActorMeshOptions = {}, retentionMs = 7 * DAY_MS) {
   const objects = new MemoryObjects()
@@ -317,8 +320,6 @@ test('with one busy host, each byte is uploaded once, with few requests, and wit
   const atRest = requests()
   await at.mesh.clock.run(120_000)
   expect(requests()).toBe(atRest)
-  expect((names().length - atRest) / ((now() - since) / 1000)).toBeLessThan(0.7)
-  expect(await objects.list('leases/')).toHaveLength(2)
   expect(now() - status().newest!).toBeLessThan(5000)
   const chunks = [...objects.objects].filter(([name]) => name.includes('/logs/'))
   expect(chunks.reduce((sum, [, { length }]) => sum + length, 0)).toBe(status().bytes)
@@ -906,7 +907,7 @@ test('[founder-holds-lease] [expiry-needs-no-clock]: a founder waits through res
   await write(mesh, 'back', 1)
   expect(seen.settled).toBe(false)
   for (const id of at.ids) at.mesh.kill(id)
-  expect(await at.mesh.await(founding, LEASE_MS + 1000)).toBe(false)
+  expect(await at.mesh.await(founding, RESTING_LEASE_MS + 1000)).toBe(false)
 })
 
 test('[founder-holds-lease]: one of two founders follows an orderly stop at once, also after a third has failed', async () => {
@@ -933,7 +934,8 @@ test('[highest-lease-counts]: a holder that wakes up does not get a number that 
   ]
   await frozen.write('frozen')
   await successor.look()
-  for (let n = 0; n < 5; n++) await successor.write('successor')
+  for (let n = 0; n < 200; n++) await successor.write('successor')
+  expect(objects.objects.has('leases/999999999997')).toBe(false)
   expect(await frozen.write('frozen')).toBe(false)
   expect(await successor.write('successor')).toBe(true)
 })
@@ -1196,7 +1198,7 @@ test('[unread-lease-proves-nothing]: a lease that is renewed during each read do
   await holder.write('holder')
   const get = objects.get.bind(objects)
   const late = vi.spyOn(objects, 'get').mockImplementation(async (name, range) => {
-    for (let n = 0; n < 3; n++) await holder.write('holder')
+    for (let n = 0; n < 128; n++) await holder.write('holder')
     return get(name, range)
   })
   await expect(reader.look()).rejects.toThrow('renewed before it can be read')
@@ -1244,7 +1246,8 @@ test('[highest-lease-counts]: in a store that deletes nothing and lists in any o
 test.each(['put', 'list'] as const)(
   '[founder-holds-lease]: one %s that hangs until it is given up does not cost the lease',
   async (method) => {
-    const { at, objects, caughtUp } = await archivedMesh(1)
+    // Only before finalization does each renewal list.
+    const { at, objects, caughtUp } = await archivedMesh(1, method === 'list' ? AS_OF_0_6 : {})
     await caughtUp()
     const seen = watch(founder(at, otherWayTo(objects)))
     await at.mesh.clock.run(LEASE_MS)
@@ -1256,3 +1259,128 @@ test.each(['put', 'list'] as const)(
     expect(seen.settled).toBe(false)
   },
 )
+
+/** A bucket with versions. It counts its requests, and notes the delete markers that its listings pass. */
+class VersionedObjects extends MemoryObjects {
+  readonly isSorted = true
+  readonly markers = new Set<string>()
+  readonly passed = new Set<string>()
+  requests = 0
+
+  override put(name: string, bytes: Uint8Array): Promise<boolean> {
+    this.requests++
+    this.markers.delete(name)
+    return super.put(name, bytes)
+  }
+
+  override get(...what: Parameters<MemoryObjects['get']>) {
+    this.requests++
+    return super.get(...what)
+  }
+
+  override remove(names: readonly string[]): Promise<void> {
+    this.requests++
+    for (const name of names) this.markers.add(name)
+    return super.remove(names)
+  }
+
+  override async list(prefix: string) {
+    return (await this.pages(prefix).next()).value!
+  }
+
+  async *pages(prefix: string, { after = '', firstPage = Number.POSITIVE_INFINITY }: ListingHints = {}) {
+    const found = (await super.list(prefix)).filter(({ name }) => name > after)
+    for (const page of [found.slice(0, firstPage), found.slice(firstPage)]) {
+      const end = page.length === firstPage ? page.at(-1)!.name : '~'
+      this.requests++
+      for (const name of this.markers)
+        if (name.startsWith(prefix) && name > after && name < end) this.passed.add(name)
+      yield page
+      if (end === '~') return
+    }
+  }
+}
+
+test('[steady-holder-lists-rarely]: an idle month takes under 180,000 requests, and keeps few leases', async () => {
+  const objects = new VersionedObjects()
+  const at = await meshOf(1, { archive: { objects } })
+  await at.mesh.clock.run(60_000)
+  objects.requests = 0
+  await at.mesh.clock.run(HOUR_MS)
+  expect(objects.requests * 24 * 30).toBeLessThan(180_000)
+  expect([objects.markers.size > 0, objects.passed.size]).toEqual([true, 0])
+  expect((await objects.list('leases/')).length).toBeLessThanOrEqual(128)
+})
+
+test('[listings-avoid-markers]: a busy mesh passes none, and a refused copy only one for each expired timeline', async () => {
+  const objects = new VersionedObjects()
+  objects.markers.add('timelines/0')
+  const at = await meshOf(1, { archive: { objects, retentionMs: 60_000 } })
+  await at.mesh.clock.run(10_000)
+  objects.passed.clear()
+  for (let n = 0; n < 800; n++) {
+    await at.call(at.head, 'a', 'add', `${n}`)
+    await at.mesh.clock.run(2000)
+  }
+  expect(objects.markers).toContain('1/manifests/0000000500')
+  expect([...objects.passed]).toEqual([])
+  const timelines = new Timelines(objects, undefined)
+  const [expired] = await timelines.all()
+  await timelines.begin([expired!], { meshId: 'successor', at: EPOCH })
+  await timelines.remove(expired!)
+  const copy = await meshOf(1, { seed: 2, archive: { objects } })
+  await copy.mesh.clock.run(10_000)
+  objects.passed.clear()
+  await copy.mesh.clock.run(130_000)
+  expect([...objects.passed]).toEqual(['timelines/0', 'timelines/1'])
+})
+
+test('[resting-lease-lasts-longer]: a mesh at rest may be cut off for 9 s, wherever that begins', async () => {
+  const { at, objects, caughtUp } = await archivedMesh(1)
+  await caughtUp()
+  const seen = watch(founder(at, otherWayTo(objects)))
+  for (let offsetMs = 0; offsetMs < 15_000; offsetMs += 1000) {
+    await at.mesh.clock.run(60_000 + offsetMs)
+    objects.isAway = true
+    await at.mesh.clock.run(9000)
+    objects.isAway = false
+  }
+  expect(seen.settled).toBe(false)
+})
+
+test('[steady-holder-lists-rarely]: a mesh that wakes up after its next number was removed finds its successor', async () => {
+  const { at, objects, caughtUp } = await archivedMesh(1)
+  await caughtUp()
+  await at.mesh.clock.run(60_000)
+  at.mesh.freeze(at.head)
+  await at.mesh.await(
+    founder(
+      at,
+      otherWayTo(objects),
+      'founder',
+      () => new Promise<void>((resolve) => at.mesh.clock.set(HOUR_MS / 4, resolve)),
+    ),
+    HOUR_MS,
+  )
+  at.mesh.thaw(at.ids[0]!)
+  await at.mesh.clock.run(6000)
+  expect(at.runtimes.get(at.ids[0]!)!.parts.mesh.quota.isSuperseded).toBe(true)
+})
+
+test('[steady-holder-lists-rarely]: until finalization, the lease keeps the pace of 0.6, and survives its removals', async () => {
+  const objects = new VersionedObjects()
+  objects.markers.add('leases/999999999999')
+  const at = await meshOf(1, { ...AS_OF_0_6, archive: { objects } })
+  await at.mesh.clock.run(10_000)
+  objects.passed.clear()
+  const put = vi.spyOn(objects, 'put')
+  await at.mesh.clock.run(60_000)
+  expect(put.mock.calls.length).toBeGreaterThanOrEqual(11)
+  expect(objects.passed.size).toBe(0)
+  const successor = new ArchiveLease(objects, undefined, { now: () => 0 } as never)
+  await successor.look()
+  for (let n = 0; n < 3; n++) await successor.write('successor')
+  await objects.remove((await objects.list('leases/')).slice(2).map(({ name }) => name))
+  await at.mesh.clock.run(6000)
+  expect(at.runtimes.get(at.head)!.parts.mesh.quota.isSuperseded).toBe(true)
+})

@@ -154,7 +154,7 @@ class Orders extends Actor {
 test.skipIf(!hasSeaweed)(
   'overlapping deployments of a server without a volume lose no answered call',
   async () => {
-    const bucket = await startSeaweed()
+    const bucket = await startSeaweed({ isHosted: true })
     onTestFinished(() => bucket.stop())
     const archive = { url: bucket.url('shop'), credentials: bucket.credentials, restore: true }
     const logged: string[] = []
@@ -191,6 +191,31 @@ test.skipIf(!hasSeaweed)(
       for (const [n, name] of NAMES.entries())
         expect(await node.actor(Orders, name).place()).toBe(++answered[n]!)
     }
+  },
+  120_000,
+)
+
+test.skipIf(!hasSeaweed)(
+  '[reads-outlast-hiccups]: a restore that takes over goes on after outages in its reads and at its lease',
+  async () => {
+    const bucket = await startSeaweed({ isHosted: true })
+    onTestFinished(() => bucket.stop())
+    const archive = { url: bucket.url('shop'), credentials: async () => bucket.credentials }
+    const top = mkdtempSync(join(tmpdir(), 'outage-'))
+    onTestFinished(() => rmSync(top, { recursive: true, force: true }))
+    const old = await createNode({ dataDir: join(top, 'old'), actors: { Orders }, archive })
+    await old.actor(Orders, 'a').place()
+    await old.leave()
+    const interrupt = (): void => {
+      bucket.setOutage('refusing')
+      setTimeout(() => bucket.setOutage(undefined), 3000)
+    }
+    interrupt()
+    const dataDir = join(top, 'new')
+    await restoreMesh(archive, dataDir, { takeOver: true, onProgress: interrupt })
+    const node = await createNode({ dataDir, actors: { Orders }, archive })
+    onTestFinished(() => node[CLOSE]())
+    expect(await node.actor(Orders, 'a').place()).toBe(2)
   },
   120_000,
 )

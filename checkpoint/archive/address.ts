@@ -2,9 +2,11 @@
 
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { areCredentials, CREDENTIALS_NEED } from './bucket-credentials.ts'
 import { type BucketPlace, badAddress, bucketPlaceOf } from './bucket-place.ts'
 import { DirectoryObjects } from './directory.ts'
 import type { ObjectStore } from './object-store.ts'
+import type { Persistence } from './repetition.ts'
 
 /** Where an archive is. */
 export interface ArchiveAddress {
@@ -18,8 +20,18 @@ export interface ArchiveAddress {
    * or base64. An address has one key or none, for good. Whoever has a key refuses what was written without it.
    */
   readonly key?: Uint8Array | string
-  /** For a bucket. By default, the AWS SDK finds them: in `AWS_ACCESS_KEY_ID` and its relatives, a profile, or a role. */
-  readonly credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string }
+  /**
+   * For a bucket. By default, the AWS SDK finds and renews them: in `AWS_ACCESS_KEY_ID` and its relatives, a profile, or a role.
+   * An async function is called again five minutes before their `expiration`, and whenever the store refuses them.
+   */
+  readonly credentials?:
+    | { accessKeyId: string; secretAccessKey: string; sessionToken?: string }
+    | (() => Promise<{
+        accessKeyId: string
+        secretAccessKey: string
+        sessionToken?: string
+        expiration?: Date
+      }>)
 }
 
 /** Returns the address in its normal form, which can be printed, and used as a `url`. Throws a RangeError with advice. */
@@ -29,11 +41,11 @@ export function checkAddress(address: ArchiveAddress): string {
 }
 
 /** Makes no request, and no directory. Rejects as {@link checkAddress} throws. */
-export async function openObjects(address: ArchiveAddress): Promise<ObjectStore> {
+export async function openObjects(address: ArchiveAddress, persistence?: Persistence): Promise<ObjectStore> {
   const place = placeOf(address)
   if (typeof place === 'string') return new DirectoryObjects(place)
   const { BucketObjects } = await import('./bucket.ts')
-  return new BucketObjects(place, address.credentials)
+  return new BucketObjects(place, address.credentials, { persistence })
 }
 
 /** A bucket, or the absolute path of a directory. */
@@ -42,7 +54,8 @@ function placeOf({ url, credentials }: ArchiveAddress): BucketPlace | string {
     throw badAddress('must be a directory or s3://bucket/prefix, with no spaces around it')
   const scheme = /^([a-z][a-z0-9+.-]+):/i.exec(url)?.[1]?.toLowerCase() // One letter is a drive of Windows.
   if (scheme === 's3') {
-    if (credentials !== undefined) checkCredentials(credentials)
+    if (credentials !== undefined && typeof credentials !== 'function' && !areCredentials(credentials))
+      throw new RangeError(`The credentials of the archive need ${CREDENTIALS_NEED}.`)
     return bucketPlaceOf(url)
   }
   if (scheme === 'gs')
@@ -70,13 +83,4 @@ function pathOf(url: string): string {
   } catch {
     throw bad
   }
-}
-
-function checkCredentials(credentials: NonNullable<ArchiveAddress['credentials']>): void {
-  const { accessKeyId, secretAccessKey, sessionToken } = { ...credentials }
-  const given = [accessKeyId, secretAccessKey, ...(sessionToken === undefined ? [] : [sessionToken])]
-  if (given.some((text) => typeof text !== 'string' || !/^\S(.*\S)?$/.test(text)))
-    throw new RangeError(
-      'The credentials of the archive need an accessKeyId and a secretAccessKey: strings with no spaces or line breaks around them.',
-    )
 }

@@ -1,11 +1,5 @@
 // Reads `s3://bucket/prefix?endpoint=…&region=…`. People put secrets into addresses, so no error repeats a part of one.
 
-export interface BucketCredentials {
-  readonly accessKeyId: string
-  readonly secretAccessKey: string
-  readonly sessionToken?: string
-}
-
 export interface BucketPlace {
   /** The address in its normal form. */
   readonly address: string

@@ -1,14 +1,22 @@
 // Against SeaweedFS, MinIO and Garage, each of which is skipped where it is not installed. A scripted server gives the answers of other stores.
 
 import { execFile } from 'node:child_process'
-import { createHash, randomUUID } from 'node:crypto'
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { createHash, randomBytes, randomUUID } from 'node:crypto'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect, promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { BucketObjects } from './bucket.ts'
-import { type BucketCredentials, bucketPlaceOf } from './bucket-place.ts'
-import { MOST_READ_BYTES, StoreUnavailable } from './object-store.ts'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { BucketObjects, type BucketOptions } from './bucket.ts'
+import type { CredentialsOption } from './bucket-credentials.ts'
+import { bucketPlaceOf } from './bucket-place.ts'
+import { type ListingHints, MOST_READ_BYTES, StoreUnavailable } from './object-store.ts'
 import { probe, probeName } from './probe.ts'
+import { OF_A_PEER, OF_A_RESTORE } from './repetition.ts'
+import { trustedCertificate } from './test-support/certificate.ts'
 import { conformsToObjectStore, namesIn, textOf } from './test-support/conformance.ts'
 import { isInstalled, type Server, startGarage, startMinio } from './test-support/other-servers.ts'
 import { hasSeaweed, listen, type Seaweed, startSeaweed } from './test-support/seaweed.ts'
@@ -16,8 +24,9 @@ import { hasSeaweed, listen, type Seaweed, startSeaweed } from './test-support/s
 const BYTES = Buffer.from('bytes')
 const WRONG = { accessKeyId: 'HUSHID', secretAccessKey: 'HUSHSECRET', sessionToken: 'HUSHTOKEN' }
 
-function open(url: string, credentials: BucketCredentials, options = {}): BucketObjects {
-  const store = new BucketObjects(bucketPlaceOf(url), credentials, options)
+function open(url: string, credentials: CredentialsOption, options: BucketOptions = {}): BucketObjects {
+  const persistence = { readMs: 500, writeMs: 500 }
+  const store = new BucketObjects(bucketPlaceOf(url), credentials, { persistence, ...options })
   onTestFinished(() => store.close())
   return store
 }
@@ -36,6 +45,23 @@ async function expectAllUnavailable(store: BucketObjects, advice: string): Promi
 
 const lacksOf = async (store: BucketObjects, now = Date.now()) =>
   (await probe(store, probeName(now), now)).map(({ ability }) => ability)
+
+function takesHints(fresh: () => BucketObjects): void {
+  test('[listings-avoid-markers]: a listing can end after its first name, or begin in the middle', async () => {
+    const store = fresh()
+    for (const n of [7, 6, 5, 4, 3, 2, 1]) await store.put(`a/${n}`, BYTES)
+    await store.remove(['a/1', 'a/4', 'a/6'])
+    const namesBy = async (hints: ListingHints): Promise<string[][]> => {
+      const pages: string[][] = []
+      for await (const page of store.pages('a/', hints)) pages.push(page.map(({ name }) => name))
+      return pages
+    }
+    const pages = await namesBy({ firstPage: 1 })
+    expect(pages.find((page) => page.length > 0)).toEqual(['a/2'])
+    expect(pages.flat()).toEqual(['a/2', 'a/3', 'a/5', 'a/7'])
+    expect(await namesBy({ after: 'a/4' })).toEqual([['a/5', 'a/7']])
+  })
+}
 
 describe.each([
   ['minio', startMinio, true],
@@ -56,6 +82,8 @@ describe.each([
       { hasConditions },
     )
 
+    takesHints(() => open(server.url(randomUUID()), server.credentials))
+
     test('the probe finds out whether it keeps conditions, and leaves nothing', async () => {
       const store = open(server.url(randomUUID()), server.credentials)
       expect(await lacksOf(store)).toEqual(hasConditions ? [] : ['conditions'])
@@ -64,10 +92,13 @@ describe.each([
   })
 })
 
-describe.skipIf(!hasSeaweed)('a bucket of SeaweedFS (needs weed on the PATH)', () => {
+describe.skipIf(!hasSeaweed).each([
+  ['plain', false],
+  ['with TLS and versions', true],
+])('a bucket of SeaweedFS, %s (needs weed on the PATH)', (_, isHosted) => {
   let seaweed: Seaweed
   beforeAll(async () => {
-    seaweed = await startSeaweed()
+    seaweed = await startSeaweed({ isHosted })
   })
   afterAll(() => seaweed?.stop())
   const fresh = (options = {}) => open(seaweed.url(randomUUID()), seaweed.credentials, options)
@@ -87,6 +118,8 @@ describe.skipIf(!hasSeaweed)('a bucket of SeaweedFS (needs weed on the PATH)', (
     expect(seaweed.counts.requests).toBe(4)
     expect(await namesIn(store)).toEqual([])
   })
+
+  takesHints(fresh)
 
   test('a probe finds no lack, and removes only the old objects of other probes', async () => {
     const store = fresh()
@@ -146,7 +179,10 @@ describe.skipIf(!hasSeaweed)('a bucket of SeaweedFS (needs weed on the PATH)', (
   }
 
   test('the environment can give endpoint and credentials; the SDK is loaded late, and prints nothing', async () => {
-    const env = { ...seaweed.env, AWS_ENDPOINT_URL_S3: seaweed.endpoint.replace('127.0.0.1', 'localhost') }
+    const env = {
+      ...seaweed.env,
+      AWS_ENDPOINT_URL_S3: isHosted ? seaweed.endpoint : seaweed.endpoint.replace('127.0.0.1', 'localhost'),
+    }
     expect(await outputOf('s3://archive/of-env', env)).toBe('true\n')
     expect(await outputOf('s3://archive', { ...seaweed.env, AWS_PROFILE: 'none' })).toMatch(
       /^there are no credentials for it\. Set AWS_ACCESS_KEY_ID.*\n$/,
@@ -160,7 +196,11 @@ describe('the answers of other stores', () => {
   /** Gives the answers in turn, and the last one for ever. HEAD finds nothing, unless `hasHeads`. */
   async function scripted(
     answers: readonly Answer[],
-    { hasHeads = false, ...options }: { hasHeads?: boolean; patienceMs?: number } = {},
+    {
+      hasHeads = false,
+      credentials = WRONG,
+      ...options
+    }: BucketOptions & { hasHeads?: boolean; credentials?: CredentialsOption } = {},
   ) {
     const seen: IncomingMessage[] = []
     const server = createServer((request, response) => {
@@ -170,7 +210,7 @@ describe('the answers of other stores', () => {
     })
     onTestFinished(() => server.close().closeAllConnections())
     return {
-      store: open(`s3://bucket?endpoint=http://127.0.0.1:${await listen(server)}`, WRONG, options),
+      store: open(`s3://bucket?endpoint=http://127.0.0.1:${await listen(server)}`, credentials, options),
       seen,
     }
   }
@@ -197,8 +237,12 @@ describe('the answers of other stores', () => {
 
   test.each([
     [refusal(301, 'PermanentRedirect', { 'x-amz-bucket-region': 'eu-west-1' }), 'Write region=eu-west-1'],
+    [refusal(307, 'TemporaryRedirect'), 'Write region=<its region>'],
+    [refusal(301, '', { location: 'https://HUSH' }), 'redirects to another address (301)'],
+    [refusal(308, '', { location: 'https://HUSH' }), 'Write that address as the endpoint'],
+    [refusal(403, 'InvalidObjectState'), 'cold storage such as Glacier'],
     [refusal(400, 'AuthorizationHeaderMalformed'), 'another region'],
-    [refusal(400, 'ExpiredToken'), 'refuses the credentials (ExpiredToken)'],
+    [refusal(400, 'ExpiredToken'), '(ExpiredToken), because they have expired'],
     [refusal(404, 'NoSuchBucket'), 'does not exist'],
     [refusal(503, 'SlowDown'), 'busy or failing (503 SlowDown)'],
     [(response: ServerResponse) => response.writeHead(404).end('no such page'), 'Check the endpoint'],
@@ -229,6 +273,7 @@ describe('the answers of other stores', () => {
         [
           refusal(404, ''),
           (response) => response.destroy(),
+          refusal(404, ''), // The first put is still on its way.
           refusal(412, 'PreconditionFailed'),
           (response) =>
             response
@@ -268,8 +313,12 @@ describe('the answers of other stores', () => {
       expect(Object.keys(headers).filter((name) => /md5|checksum/.test(name))).toEqual(['content-md5'])
   })
 
-  test('a store that deletes no batches is asked for each object', async () => {
-    const { store, seen } = await scripted([refusal(501, 'NotImplemented'), refusal(404, 'NoSuchKey'), ok()])
+  test.each([501, 400])('a store that refuses batches with %i is asked for each object', async (status) => {
+    const { store, seen } = await scripted([
+      refusal(status, 'NotImplemented'),
+      refusal(404, 'NoSuchKey'),
+      ok(),
+    ])
     await store.remove(['a', 'b'])
     expect(seen.map(({ method }) => method)).toEqual(['POST', 'DELETE', 'DELETE'])
   })
@@ -354,6 +403,144 @@ describe('the answers of other stores', () => {
     const errors = ['NoSuchKey', 'AccessDenied'].map((code) => `<Error><Code>${code}</Code></Error>`)
     const { store } = await scripted([ok(`<DeleteResult>${errors.join('')}</DeleteResult>`)])
     await expectUnavailable(store.remove(['a', 'b', 'c']), 'not deleted 1 of 3 objects (AccessDenied)')
+  })
+
+  test('a key that fails in a busy store is deleted again, alone, and no permission is blamed', async () => {
+    const failed = ok('<DeleteResult><Error><Key>b</Key><Code>InternalError</Code></Error></DeleteResult>')
+    const { store, seen } = await scripted([failed, ok('<DeleteResult></DeleteResult>'), failed])
+    await store.remove(['a', 'b', 'c'])
+    const [all, one] = seen.map(({ headers }) => Number(headers['content-length']))
+    expect(all! - one!).toBe(2 * '<Object><Key>a</Key></Object>'.length)
+    await expectUnavailable(store.remove(['b']), '(InternalError), because it is busy')
+  })
+
+  const begun =
+    (status: number, then: (response: ServerResponse) => void): Answer =>
+    (response) =>
+      response.writeHead(status, { 'content-length': 1000 }).write('<Li', () => then(response))
+  const hiccups: readonly (readonly [string, Answer])[] = [
+    ['500', refusal(500, 'InternalError')],
+    ['503', refusal(503, 'SlowDown')],
+    ['429', refusal(429, 'TooManyRequests')],
+    ["a proxy's page", (response) => response.writeHead(502).end('<html>Bad Gateway')],
+    ['a reset', (response) => response.destroy()],
+    ['silence', () => {}],
+    ['a body that breaks', begun(200, (response) => response.destroy())],
+    ['a body that hangs', begun(200, () => {})],
+    ['an error that breaks', begun(404, (response) => response.destroy())],
+  ]
+
+  test.each(hiccups)(
+    '[reads-outlast-hiccups]: a download and a page of a listing outlast %s',
+    async (_, hiccup) => {
+      const options = { patienceMs: 300, persistence: OF_A_PEER }
+      const thrice = [hiccup, hiccup, hiccup]
+      const { store } = await scripted(
+        [...thrice, ok('<List>'), ok(page(['a'], 'x')), ...thrice, ok(page(['b']))],
+        options,
+      )
+      expect(textOf(await store.get('a'))).toBe('<List>')
+      expect(await namesIn(store)).toEqual(['a', 'b'])
+    },
+  )
+
+  test('[reads-outlast-hiccups]: a download goes on where it has broken off, however often', async () => {
+    const bytes = randomBytes(40_000)
+    const piece: Answer = (response, { headers }) => {
+      const from = Number(/\d+/.exec(headers.range ?? '0')![0])
+      const range = { 'content-range': `bytes ${from}-39999/40000`, 'content-length': bytes.length - from }
+      response
+        .writeHead(206, range)
+        .write(bytes.subarray(from, from + 4000), () => setTimeout(() => response.destroy(), 30))
+    }
+    const { store } = await scripted([piece], { persistence: { readMs: 0, writeMs: 0 } })
+    expect(bytes.equals((await store.get('a'))!)).toBe(true)
+    expect(bytes.subarray(5, 30_005).equals((await store.get('a', [5, 30_000]))!)).toBe(true)
+  })
+
+  test('a refusal is not repeated, and closing ends the repetitions of anything else', async () => {
+    const { store, seen } = await scripted([ok(), refusal(403, 'AccessDenied'), refusal(503, 'SlowDown')], {
+      persistence: OF_A_RESTORE,
+    })
+    await store.get('a')
+    await expectUnavailable(store.get('a'), 'AccessDenied')
+    expect(seen).toHaveLength(2)
+    const ended = expectUnavailable(store.get('a'), 'closed')
+    await expect.poll(() => seen.length, { timeout: 5000 }).toBeGreaterThan(5)
+    await store.close()
+    await ended
+  })
+
+  test('a request that is refused for the time of this machine is repeated with that of the store', async () => {
+    const date = new Date(Date.now() + 3600_000).toUTCString()
+    const { store } = await scripted([refusal(403, 'RequestTimeTooSkewed', { date }), ok('1')])
+    expect(textOf(await store.get('a'))).toBe('1')
+  })
+
+  test('a function gives new credentials before the old ones expire, and when those are refused', async () => {
+    let calls = 0
+    const credentials = async () => ({
+      accessKeyId: `KEY${++calls}`,
+      secretAccessKey: 'HUSH',
+      expiration: calls === 1 ? new Date(Date.now() + 60_000) : undefined,
+    })
+    const { store, seen } = await scripted([ok(), ok(), refusal(400, 'ExpiredToken'), ok()], { credentials })
+    for (let n = 0; n < 4; n++) await store.get('a')
+    const keys = seen.map(({ headers }) => /KEY\d/.exec(headers.authorization!)![0])
+    expect(keys).toEqual(['KEY2', 'KEY2', 'KEY2', 'KEY3', 'KEY3'])
+  })
+
+  test('a function for credentials may fail or hang for a while, and its errors show no secret', async () => {
+    const credentials = vi
+      .fn<() => Promise<typeof WRONG>>()
+      .mockRejectedValueOnce(new Error('HUSH'))
+      .mockReturnValueOnce(new Promise(() => {}))
+      .mockResolvedValue(WRONG)
+    const { store } = await scripted([ok('1')], { credentials, patienceMs: 300, persistence: OF_A_PEER })
+    expect(textOf(await store.get('a'))).toBe('1')
+    for (const [given, advice] of [
+      [() => Promise.reject(new Error('HUSH')), 'gives its credentials has failed'],
+      [() => ({ AccessKeyId: 'HUSH' }) as never, 'must return an accessKeyId'],
+    ] as const)
+      await expectAllUnavailable((await scripted([ok()], { credentials: given })).store, advice)
+  })
+
+  /** A store with TLS. `take` gets the uploads, and all else finds nothing. */
+  async function uploadingTo(take: RequestListener): Promise<BucketObjects> {
+    const directory = await mkdtemp(join(tmpdir(), 'bucket-'))
+    const server = createTlsServer(await trustedCertificate(directory), (request, response) =>
+      request.method === 'PUT' ? take(request, response) : refusal(404, 'NoSuchKey')(response, request),
+    )
+    await rm(directory, { recursive: true })
+    onTestFinished(() => server.close().closeAllConnections())
+    return open(`s3://bucket?endpoint=https://127.0.0.1:${await listen(server)}`, WRONG, { patienceMs: 1000 })
+  }
+
+  test('an upload over TLS may take many times the patience, as long as it moves', async () => {
+    let uploads = 0
+    const store = await uploadingTo(async (request, response) => {
+      uploads++
+      for await (const chunk of request) await sleep((chunk as Buffer).length / 20_000)
+      response.end()
+    })
+    expect(await store.put('a', Buffer.alloc(60e6))).toBe(true)
+    expect(uploads).toBe(1)
+  })
+
+  test('an upload that buffers have swallowed gets more time if the store answers other requests', async () => {
+    const store = await uploadingTo((request, response) => {
+      request.resume()
+      void store
+        .get('other')
+        .then(() => sleep(300))
+        .then(() => store.get('other'))
+        .then(() => sleep(1200))
+        .then(
+          () => response.end(),
+          () => {},
+        )
+    })
+    expect(await store.put('a', Buffer.alloc(1e6))).toBe(true)
   })
 
   test('a download that breaks off is repeated, and a range that is ignored is cut out', async () => {

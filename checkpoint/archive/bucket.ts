@@ -1,22 +1,30 @@
 // Objects in a bucket of any store that speaks S3. The AWS SDK takes long to load, so only address.ts imports this file,
 // and only when a bucket is used.
-//
-// The errors of the SDK have the request and the answer in them, with access key IDs and signatures. So none of them
-// leaves this file, not even as a cause: a message is made of the status, the code and our own words.
 
 import { createHash, randomUUID } from 'node:crypto'
 import { Agent as HttpAgent } from 'node:http'
 import { Agent as HttpsAgent } from 'node:https'
 import { createRequire } from 'node:module'
-import { addAbortSignal, type Readable } from 'node:stream'
-import { setTimeout as sleep } from 'node:timers/promises'
+import type { Readable } from 'node:stream'
 import type * as S3 from '@aws-sdk/client-s3'
-import type { BucketCredentials, BucketPlace } from './bucket-place.ts'
+import { collectAnswer, download, inPieces, watched } from './bucket-bodies.ts'
+import { type CredentialsOption, providerOf } from './bucket-credentials.ts'
+import {
+  type Action,
+  factsOf,
+  failureOf,
+  isOfCredentials,
+  NOT_S3,
+  notDeleted,
+  TOO_SLOW,
+} from './bucket-errors.ts'
+import type { BucketPlace } from './bucket-place.ts'
 import { inParallel } from './in-parallel.ts'
 import {
   type ByteRange,
   checkedName,
   isObjectName,
+  type ListingHints,
   listOfPages,
   type ObjectStore,
   type Pages,
@@ -25,6 +33,7 @@ import {
   StoreUnavailable,
   WHOLE,
 } from './object-store.ts'
+import { OF_A_PEER, type Persistence, Repetition } from './repetition.ts'
 import { type Deadline, PATIENCE_MS, TimedRequests } from './requests.ts'
 
 // The SDK is optional. With an `import`, an app that bundles actor-mesh by mistake would be told to install the SDK by
@@ -40,53 +49,67 @@ const {
 }: typeof S3 = createRequire(import.meta.resolve('@aws-sdk/client-s3'))('@aws-sdk/client-s3')
 
 const SOCKETS = 16
-const ATTEMPTS = 3
-const CONFLICT_PAUSE_MS = 200
 /** The most that S3 lists or deletes in one request. */
 const BATCH = 1000
-/** About what one key takes in such a request or its answer. */
-const BYTES_PER_KEY = 256
-/** Of an answer that is no object. A full page with the longest keys takes a third of it. */
-const MOST_ANSWER_BYTES = 4 * 1024 * 1024
+/** A download that brings this much before it breaks off is worth going on with, however often that happens. */
+const ADVANCE_BYTES = 1024
 const DEFAULT_REGION = 'us-east-1'
-const TOO_SLOW = 'it does not answer, or far too slowly. Check the store, and the network to it'
 /** Without a logger, the SDK writes its warnings to the console. */
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} }
 
+export interface BucketOptions {
+  readonly patienceMs?: number
+  readonly persistence?: Persistence | undefined
+}
+
+/** Sends a command within the deadline of an attempt. */
+type Send = <Input extends S3.ServiceInputTypes, Output extends S3.ServiceOutputTypes>(
+  command: S3.$Command<Input, Output, S3.S3ClientResolvedConfig, S3.ServiceInputTypes, S3.ServiceOutputTypes>,
+) => Promise<Output>
+
 export class BucketObjects implements ObjectStore {
   readonly address: string
+  readonly isSorted: boolean
   readonly #place: BucketPlace
   readonly #client: S3.S3Client
   readonly #requests: TimedRequests
+  readonly #repetition = new Repetition()
+  readonly #persistence: Persistence
+  readonly #canRenewCredentials: boolean
   /** A store may take the header `If-None-Match` and ignore it, so conditions are `unproven` until one has failed. */
   #conditions: 'unproven' | 'kept' | 'refused' = 'unproven'
 
   /** Makes no request. Without `credentials`, the SDK looks for some in its usual places. */
-  constructor(place: BucketPlace, credentials?: BucketCredentials, { patienceMs = PATIENCE_MS } = {}) {
+  constructor(
+    place: BucketPlace,
+    credentials?: CredentialsOption,
+    { patienceMs = PATIENCE_MS, persistence = OF_A_PEER }: BucketOptions = {},
+  ) {
     const { env } = process
     const isCustom = Boolean(place.endpoint ?? (env['AWS_ENDPOINT_URL_S3'] || env['AWS_ENDPOINT_URL']))
     const agent = { keepAlive: true, maxSockets: SOCKETS }
     this.address = place.address
+    this.isSorted = !place.bucket.endsWith('--x-s3') // Amazon's directory buckets list in any order.
     this.#place = place
+    this.#persistence = persistence
+    this.#canRenewCredentials = typeof credentials === 'function'
     this.#requests = new TimedRequests(SOCKETS, patienceMs, TOO_SLOW)
     this.#client = new S3Client({
       ...(place.endpoint !== undefined && { endpoint: place.endpoint }),
-      ...(credentials && { credentials: { ...credentials } }), // The SDK writes into that object.
+      ...(credentials && { credentials: providerOf(credentials, patienceMs) }),
       region: place.region ?? (env['AWS_REGION'] || (isCustom ? DEFAULT_REGION : regionOfMachine())),
       forcePathStyle: isCustom,
       // Many stores refuse the newer checksums. See useContentMd5.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
       expectContinueHeader: false,
-      maxAttempts: ATTEMPTS,
+      maxAttempts: 1, // [reads-outlast-hiccups]
       logger: SILENT,
       streamCollector: collectAnswer,
       requestHandler: {
         httpAgent: new HttpAgent(agent),
         httpsAgent: new HttpsAgent(agent),
-        // These end a large upload to a store that hangs, long before its deadline.
         connectionTimeout: patienceMs / 4,
-        socketTimeout: patienceMs,
         logger: SILENT,
       },
     })
@@ -110,81 +133,85 @@ export class BucketObjects implements ObjectStore {
 
   async #put(name: string, bytes: Uint8Array, mayLook: boolean): Promise<boolean> {
     const object = this.#object(name)
-    // If an answer is lost, the SDK repeats the put, and finds the name taken. This tells by whom.
+    // If an answer is lost, the next attempt finds the name taken. This tells by whom.
     const writer = randomUUID()
     const content = { ...object, Body: bytes, Metadata: { writer } }
-    return this.#run('write', async ({ signal: abortSignal, expect }) => {
-      const look = () => this.#client.send(new HeadObjectCommand(object), { abortSignal })
-      for (let attempt = 1; ; attempt++) {
+    const isOwn = ({ Metadata }: S3.HeadObjectOutput): boolean => Metadata?.['writer'] === writer
+    let puts = 0
+    return this.#run('write', async (send) => {
+      for (;;) {
+        // A store without conditions leaves a moment between the look and the put. Two writers in that moment both get
+        // true, and the later replaces the object of the earlier. So such a store cannot fence a former writer.
+        const mustLook = mayLook && this.#conditions !== 'kept'
+        const found = mustLook && (await send(new HeadObjectCommand(object)).catch(unlessUnseen))
+        if (found) return isOwn(found)
         const isConditional = this.#conditions !== 'refused'
         try {
-          // A store without conditions leaves a moment between the look and the put. Two writers in that moment both get
-          // true, and the later replaces the object of the earlier. So such a store cannot fence a former writer.
-          if (mayLook && this.#conditions !== 'kept' && (await look().catch(unlessUnseen))) return false
-          expect(bytes.length)
-          const command = new PutObjectCommand({ ...content, ...(isConditional && { IfNoneMatch: '*' }) })
-          await this.#client.send(command, { abortSignal })
+          puts++
+          await send(new PutObjectCommand({ ...content, ...(isConditional && { IfNoneMatch: '*' }) }))
           return true
         } catch (error) {
-          const { status, attempts } = factsOf(error)
+          const { status } = factsOf(error)
           if (status === 412) {
             this.#conditions = 'kept'
-            return attempt * attempts > 1 && (await look()).Metadata?.['writer'] === writer
+            return puts > 1 && isOwn(await send(new HeadObjectCommand(object)))
           }
-          if (status === 501 && isConditional) this.#conditions = 'refused'
-          // Another put of that name is under way, and may still fail.
-          else if (status === 409 && attempt < ATTEMPTS)
-            await sleep(attempt * CONFLICT_PAUSE_MS, undefined, { signal: abortSignal })
-          else throw error
+          if (status !== 501 || !isConditional) throw error
+          this.#conditions = 'refused'
         }
       }
     })
   }
 
   async get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
+    const object = this.#object(name)
     const [offset, length] = range ?? WHOLE
-    // HTTP has no empty ranges.
-    const wanted = range && { Range: `bytes=${offset}-${offset + Math.max(1, length) - 1}` }
-    const request = { ...this.#object(name), ...wanted }
-    return this.#run('read', async (deadline) => {
-      for (let attempt = 1; ; attempt++) {
-        try {
-          const answer = await this.#client.send(new GetObjectCommand(request), {
-            abortSignal: deadline.signal,
-          })
-          const start = answer.ContentRange === undefined ? offset : 0 // A server may ignore a range.
-          return await download(
-            addAbortSignal(deadline.signal, answer.Body as Readable),
-            [start, length],
-            deadline,
-          )
-        } catch (error) {
-          const { status, code } = factsOf(error)
-          if (code === 'NoSuchKey') return undefined // Not any 404: that may be the bucket, or a wrong endpoint.
-          if (status === 416) return new Uint8Array()
-          if (!(error instanceof BrokenOff) || attempt === ATTEMPTS) throw error
-        }
+    // An object never changes, so an attempt asks only for what the earlier ones have not brought.
+    const chunks: Buffer[] = []
+    let fetched = 0
+    const isThere = await this.#run('read', async (send, advanced) => {
+      const before = fetched
+      const from = offset + before
+      const left = length - before
+      // HTTP has no empty ranges.
+      const wanted = (range || before > 0) && { Range: `bytes=${from}-${from + Math.max(1, left) - 1}` }
+      try {
+        const answer = await send(new GetObjectCommand({ ...object, ...wanted }))
+        const start = answer.ContentRange === undefined ? from : 0 // A server may ignore a range.
+        await download(answer.Body as Readable, [start, left], (chunk) => {
+          chunks.push(chunk)
+          fetched += chunk.length
+          if (fetched - before >= ADVANCE_BYTES) advanced()
+        })
+        return true
+      } catch (error) {
+        const { status, code } = factsOf(error)
+        if (code === 'NoSuchKey') return false // Not any 404: that may be the bucket, or a wrong endpoint.
+        if (status === 416) return true
+        throw error
       }
     })
+    return isThere ? Buffer.concat(chunks) : undefined
   }
 
   list(prefix: string): Promise<readonly StoredObject[]> {
     return listOfPages(this, prefix)
   }
 
-  async *pages(prefix: string): Pages {
+  async *pages(prefix: string, { after, firstPage = BATCH }: ListingHints = {}): Pages {
     const { bucket, path } = this.#place
     let next: string | undefined
+    let size = firstPage
     do {
-      const command = new ListObjectsV2Command({
+      const request = {
         Bucket: bucket,
         Prefix: path + prefix,
         ContinuationToken: next,
-      })
-      const page = await this.#run('list', ({ signal, expect }) => {
-        expect(BATCH * BYTES_PER_KEY)
-        return this.#client.send(command, { abortSignal: signal })
-      })
+        ...(size < BATCH && { MaxKeys: size }),
+        ...(after !== undefined && next === undefined && this.isSorted && { StartAfter: path + after }),
+      }
+      const page = await this.#run('list', (send) => send(new ListObjectsV2Command(request)))
+      size *= 2
       // Any web server may answer with 200, and its page must not pass for an empty archive.
       if (
         page.IsTruncated === undefined ||
@@ -202,34 +229,39 @@ export class BucketObjects implements ObjectStore {
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    const objects = names.map((name) => this.#object(name))
-    for (let from = 0; from < objects.length; from += BATCH) {
-      const batch = objects.slice(from, from + BATCH)
-      const command = new DeleteObjectsCommand({
-        Bucket: this.#place.bucket,
-        Delete: { Objects: batch.map(({ Key }) => ({ Key })), Quiet: true },
-      })
-      const answer = await this.#run('delete', ({ signal, expect }) => {
-        expect(batch.length * BYTES_PER_KEY)
-        return this.#client.send(command, { abortSignal: signal }).catch(unless(405, 501))
-      })
-      // Not all stores delete in batches. Half of the sockets stay free for uploads.
-      if (answer === undefined)
-        await inParallel(batch, SOCKETS / 2, (object) =>
-          this.#run('delete', ({ signal }) =>
-            this.#client.send(new DeleteObjectCommand(object), { abortSignal: signal }).catch(unless(404)),
-          ),
-        )
-      const kept = answer?.Errors?.filter(({ Code }) => Code !== 'NoSuchKey') ?? []
-      if (kept.length > 0)
-        throw new StoreRefusal(
-          `it has not deleted ${kept.length} of ${batch.length} objects (${wordIn(kept[0]!.Code)}). ` +
-            'Allow these credentials to delete objects, and check the locks of the bucket',
-        )
+    const keys = names.map((name) => this.#object(name).Key)
+    const Bucket = this.#place.bucket
+    for (let from = 0; from < keys.length; from += BATCH) {
+      const batch = keys.slice(from, from + BATCH)
+      if (await this.#removeBatch(batch)) continue
+      // Half of the sockets stay free for uploads.
+      await inParallel(batch, SOCKETS / 2, (Key) =>
+        this.#run('delete', (send) => send(new DeleteObjectCommand({ Bucket, Key })).catch(unless(404))),
+      )
     }
   }
 
+  /** False if the store may not know batches. That of Google says so with 400. Any other reason for a 400 shows again with a single key. */
+  #removeBatch(batch: readonly string[]): Promise<boolean> {
+    let left = batch
+    return this.#run('delete', async (send) => {
+      const Delete = { Objects: left.map((Key) => ({ Key })), Quiet: true }
+      const command = new DeleteObjectsCommand({ Bucket: this.#place.bucket, Delete })
+      const answer = await send(command).catch(unless(400, 405, 501))
+      const kept = answer?.Errors?.filter(({ Code }) => Code !== 'NoSuchKey') ?? []
+      if (kept.length === 0) return answer !== undefined
+      // In a bucket with versions, each further deletion of a key would leave a further delete marker.
+      const named = left.filter((key) => kept.some(({ Key }) => Key === key))
+      if (named.length === kept.length) left = named
+      throw notDeleted(
+        kept.map(({ Code }) => Code),
+        batch.length,
+      )
+    })
+  }
+
   async close(): Promise<void> {
+    this.#repetition.close()
     this.#requests.close()
     this.#client.destroy()
   }
@@ -238,17 +270,57 @@ export class BucketObjects implements ObjectStore {
     return { Bucket: this.#place.bucket, Key: this.#place.path + checkedName(name) }
   }
 
-  #run<Result>(action: Action, work: (deadline: Deadline) => Promise<Result>): Promise<Result> {
-    return this.#requests.run((deadline) =>
-      work(deadline).catch((error: unknown) => {
-        const facts = factsOf(error)
-        const unavailable = new (isRefusal(facts) ? StoreRefusal : StoreUnavailable)(
-          explain(facts, action, this.#place),
-        )
-        if (facts.status === undefined) this.#requests.failWaiting(unavailable)
-        throw unavailable
+  /** Runs `attempt` until it succeeds [reads-outlast-hiccups]. A pause between two attempts takes no lane. */
+  #run<Result>(
+    action: Action,
+    attempt: (send: Send, advanced: () => void) => Promise<Result>,
+  ): Promise<Result> {
+    const { readMs, writeMs } = this.#persistence
+    return this.#repetition.run(action === 'read' || action === 'list' ? readMs : writeMs, (advanced) =>
+      this.#requests.run(async (deadline) => {
+        const once = () => attempt(this.#senderFor(deadline), advanced)
+        try {
+          return await once().catch(async (error: unknown) =>
+            (await this.#mend(error)) ? once() : Promise.reject(error),
+          )
+        } catch (error) {
+          if (error instanceof StoreUnavailable) throw error
+          const facts = factsOf(error)
+          const failure = failureOf(facts, action, this.#place.bucket)
+          if (facts.status === undefined && !deadline.signal.aborted) this.#requests.failWaiting(failure)
+          throw failure
+        }
       }),
     )
+  }
+
+  /** Removes the reason for a refusal if it can. Credentials may be withdrawn before their `expiration`, or have none. */
+  async #mend(error: unknown): Promise<boolean> {
+    const facts = factsOf(error)
+    if (!this.#canRenewCredentials || !isOfCredentials(facts)) return facts.isMended
+    await this.#client.config.credentials({ forceRefresh: true })
+    return true
+  }
+
+  #senderFor(deadline: Deadline): Send {
+    return (command) => {
+      let upload: Readable | undefined
+      // The last step before the socket, because the signature and Content-MD5 need the body in one piece.
+      command.middlewareStack.add(
+        (next) => async (args) => {
+          const request = args.request as { body?: unknown }
+          if (ArrayBuffer.isView(request.body)) upload = inPieces(request.body as Uint8Array, deadline)
+          request.body = upload ?? request.body
+          const result = await next(args)
+          const response = result.response as { body: Readable }
+          response.body = watched(response.body, deadline)
+          return result
+        },
+        { step: 'deserialize', priority: 'low' },
+      )
+      // A store may answer before it has the whole body. The caller then frees the bytes, so the connection has to go.
+      return this.#client.send(command, { abortSignal: deadline.signal }).finally(() => upload?.destroy())
+    }
   }
 }
 
@@ -259,36 +331,6 @@ function regionOfMachine(): () => Promise<string> {
     region ??= new S3Client({ logger: SILENT }).config.region().catch(() => DEFAULT_REGION)
     return region
   }
-}
-
-/** The SDK repeats a request only until its answer begins. */
-class BrokenOff extends Error {
-  readonly code = 'ECONNRESET'
-}
-
-/** Reads that range of the body, and drops the connection if the body goes on [store-reads-are-bounded]. */
-async function download(body: Readable, [start, length]: ByteRange, deadline?: Deadline): Promise<Buffer> {
-  const chunks: Buffer[] = []
-  let position = 0
-  try {
-    for await (const chunk of body as AsyncIterable<Buffer>) {
-      if (position + chunk.length > start)
-        chunks.push(chunk.subarray(Math.max(0, start - position), start + length - position))
-      position += chunk.length
-      deadline?.received(chunk.length)
-      if (position > start + length) break
-    }
-  } catch {
-    throw new BrokenOff()
-  }
-  return Buffer.concat(chunks)
-}
-
-/** The SDK would collect a listing or an error of any length. */
-async function collectAnswer(body: Readable): Promise<Uint8Array> {
-  const bytes = await download(body, [0, MOST_ANSWER_BYTES])
-  if (bytes.length < MOST_ANSWER_BYTES) return bytes
-  throw Object.assign(new Error(), { code: TOO_LONG })
 }
 
 interface OutgoingRequest {
@@ -317,73 +359,3 @@ const unless =
  * S3 answers 403 for a missing object.
  */
 const unlessUnseen = unless(400, 403, 404)
-
-type Action = 'read' | 'write' | 'list' | 'delete'
-
-/** All that may be told of an error. */
-interface Facts {
-  /** Undefined if no answer has come. */
-  readonly status: number | undefined
-  readonly code: string
-  /** Where the store says that the bucket is. */
-  readonly region: string | undefined
-  readonly attempts: number
-}
-
-interface SdkError {
-  readonly name?: string
-  readonly code?: string
-  readonly Region?: string
-  readonly $metadata?: { readonly httpStatusCode?: number; readonly attempts?: number }
-  readonly $response?: { readonly headers?: Readonly<Record<string, string>> }
-}
-
-function factsOf(error: unknown): Facts {
-  const { name, code, Region, $metadata, $response } = error as SdkError
-  const region = $response?.headers?.['x-amz-bucket-region'] ?? Region
-  return {
-    status: $metadata?.httpStatusCode,
-    code: wordIn(code ?? name),
-    region: region && wordIn(region),
-    attempts: $metadata?.attempts ?? 1,
-  }
-}
-
-const wordIn = (text: unknown): string =>
-  typeof text === 'string' && /^[\w-]{1,48}$/.test(text) ? text : 'unknown'
-
-const TOO_LONG = 'AnswerTooLong'
-const NOT_S3 = 'it does not answer as S3 does. Check the endpoint, which must be that of the S3 API'
-const WRONG_REGION =
-  /^(PermanentRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException|InvalidRegion(Name)?)$/
-
-const isBusy = (status: number): boolean =>
-  (status >= 500 && status !== 501) || [408, 409, 429].includes(status)
-const isRefusal = ({ status, code }: Facts): boolean =>
-  status === undefined
-    ? code === 'CredentialsProviderError'
-    : status >= 300 && !isBusy(status) && code !== 'RequestTimeout'
-
-function explain({ status, code, region }: Facts, action: Action, { bucket }: BucketPlace): string {
-  if (code === TOO_LONG) return NOT_S3
-  if (code === 'CredentialsProviderError')
-    return 'there are no credentials for it. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the archive its credentials'
-  if (code === 'TimeoutError') return TOO_SLOW
-  if (status === undefined) {
-    if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY/.test(code))
-      return `its certificate is not trusted (${code}). Renew it, or name its authority in NODE_EXTRA_CA_CERTS`
-    return `it cannot be reached (${code}). Check the endpoint and the region, and that the store is running`
-  }
-  if (code === 'NoSuchBucket') return `the bucket ${bucket} does not exist. Create it, or correct its name`
-  if (status === 301 || WRONG_REGION.test(code))
-    return `the bucket is in another region (${code}). Write region=${region ?? '<its region>'} in the address`
-  if (code === 'RequestTimeTooSkewed') return 'it refuses the time of this machine. Set the clock'
-  if (status === 401 || status === 403 || /Token/.test(code))
-    return (
-      `it refuses the credentials (${code}) to ${action} objects. ` +
-      `Check the access key and its secret, and that they may list, read, write and delete objects in ${bucket}`
-    )
-  if (isBusy(status)) return `it is busy or failing (${status} ${code}). If that lasts, check the store`
-  if (![400, 405, 501].includes(status)) return NOT_S3
-  return `it refuses to ${action} objects (${status} ${code}). Check the endpoint, the region, and the settings of the bucket`
-}

@@ -17,7 +17,7 @@ import type { LogKey } from '../mesh-types.ts'
 import { bytes, count, flag, list, object, oneOf, optional, text, tuple } from '../shapes.ts'
 import { MemoryAllowance } from './allowance.ts'
 import { inParallel } from './in-parallel.ts'
-import { highestNumbers } from './object-store.ts'
+import { highestNumbers, MOST_NUMBERS } from './object-store.ts'
 import { BadObject, type PartStore } from './parts.ts'
 import { LOG_ENTRY, type LogEntry, storedStamp } from './stored-log.ts'
 
@@ -116,9 +116,9 @@ const manifest = object<ArchiveManifest>({
 
 const nameOf = (n: number): string => `manifests/${String(n).padStart(10, '0')}`
 
-/** The numbers of the manifests that exist, ascending. */
-export const manifestsIn = ({ objects, path }: PartStore): Promise<readonly number[]> =>
-  highestNumbers(objects, `${path}manifests/`, /^\d{10}$/)
+/** The numbers of the manifests that exist, ascending. Those below `from` may be left out [listings-avoid-markers]. */
+export const manifestsIn = ({ objects, path }: PartStore, from = 0): Promise<readonly number[]> =>
+  highestNumbers(objects, `${path}manifests/`, /^\d{10}$/, from > 0 ? { after: path + nameOf(from - 1) } : {})
 
 /** That of the newest manifest that can be read by itself. If none can, the problem of one: a wrong key before any other. */
 export async function newestSummaryIn(store: PartStore): Promise<CatalogSummary | BadObject | undefined> {
@@ -149,6 +149,8 @@ export class Catalog {
   /** Undefined if the next manifest has to be one. */
   #base: number | undefined
   #hash: Uint8Array = new Uint8Array()
+  /** The manifests below this number are known to be removed. */
+  #oldest = 0
 
   constructor(store: PartStore) {
     this.store = store
@@ -159,6 +161,7 @@ export class Catalog {
     const catalog = new Catalog(store)
     const numbers = await manifestsIn(store)
     catalog.newest = numbers.at(-1) ?? 0
+    if (numbers.length < MOST_NUMBERS) catalog.#oldest = numbers[0] ?? 0
     let below = Number.POSITIVE_INFINITY
     // The last manifest of a chain is read twice, and may be its base.
     const [forEnds, forChains] = [new MemoryAllowance(), new MemoryAllowance()]
@@ -264,8 +267,10 @@ export class Catalog {
   }
 
   async removeManifestsBelow(first: number): Promise<void> {
-    const old = (await manifestsIn(this.store)).filter((n) => n < first)
+    const numbers = await manifestsIn(this.store, this.#oldest)
+    const old = numbers.filter((n) => n < first)
     if (old.length > 0) await this.store.objects.remove(old.map((n) => this.store.path + nameOf(n)))
+    if (numbers.length < MOST_NUMBERS) this.#oldest = first
   }
 
   /** Reads each manifest, also those before the base. `known`: the number of one that was certainly written. */

@@ -5,6 +5,7 @@
 //
 // - [store-reads-are-bounded] Others can write to a store, and a server can send anything. So no download and no listing goes
 //   on for ever, or takes more memory than the limits below.
+// - [listings-avoid-markers] No listing that a running mesh repeats leads through names that were removed.
 
 /** The most that is fetched in one piece: four times the largest block, and the catalog of two million frames. */
 export const MOST_READ_BYTES = 64 * 1024 * 1024
@@ -15,7 +16,7 @@ const MOST_PAGED = 10_000_000
 /** A shorter page counts as this many objects, so that a listing of empty pages ends too. */
 const LEAST_PER_PAGE = 100
 /** Sixteen chains of manifests. There are more than two only if removals fail, or if others put objects there. */
-const MOST_NUMBERS = 4096
+export const MOST_NUMBERS = 4096
 /** That of S3. */
 const MOST_NAME_LENGTH = 1024
 
@@ -41,12 +42,25 @@ export interface StoredObject {
 
 export type Pages = AsyncIterable<readonly StoredObject[]>
 
+/**
+ * In a bucket with versions, each removal leaves a delete marker, and a listing takes time for each marker that it passes. So a
+ * listing that is repeated says which part it needs [listings-avoid-markers]. A store may ignore that.
+ */
+export interface ListingHints {
+  /** Names up to this one are not needed. */
+  readonly after?: string
+  /** So many objects will probably do. */
+  readonly firstPage?: number
+}
+
 /** Each method rejects with {@link StoreUnavailable} if it cannot tell what is there, and does so within a bounded time. */
 export interface ObjectStore {
   /** For messages. It never has credentials. */
   readonly address: string
   /** Whether it is in a file system, where a request costs next to nothing, and a mount can put another store in its place. */
   readonly isMounted?: boolean
+  /** Whether `pages` gives the objects in the order of their names. */
+  readonly isSorted?: boolean
   /**
    * Creates an object, durably and as a whole. Resolves with false, and changes nothing, if the name is taken. Of two
    * concurrent calls for one name, at most one gets true.
@@ -60,7 +74,7 @@ export interface ObjectStore {
   /** All objects below that path, at any depth, in the order of their names. `prefix` is empty or ends with `/`. */
   list(prefix: string): Promise<readonly StoredObject[]>
   /** The same objects in any order, some at a time, and perhaps without end. Use it through {@link pagesIn}. */
-  pages?(prefix: string): Pages
+  pages?(prefix: string, hints?: ListingHints): Pages
   /** Names without an object are ignored. */
   remove(names: readonly string[]): Promise<void>
   /**
@@ -81,9 +95,13 @@ export class StoreUnavailable extends Error {
 export class StoreRefusal extends StoreUnavailable {}
 
 /** For paths that can have more objects than `list` returns [store-reads-are-bounded]. */
-export async function* pagesIn(objects: ObjectStore, prefix: string, most = MOST_PAGED): Pages {
+export async function* pagesIn(
+  objects: ObjectStore,
+  prefix: string,
+  { most = MOST_PAGED, ...hints }: ListingHints & { readonly most?: number } = {},
+): Pages {
   let listed = 0
-  for await (const page of objects.pages?.(prefix) ?? [await objects.list(prefix)]) {
+  for await (const page of objects.pages?.(prefix, hints) ?? [await objects.list(prefix)]) {
     listed += Math.max(page.length, LEAST_PER_PAGE)
     if (listed > most)
       throw new StoreRefusal(
@@ -98,9 +116,10 @@ export async function highestNumbers(
   objects: ObjectStore,
   prefix: string,
   digits: RegExp,
+  hints?: ListingHints,
 ): Promise<number[]> {
   let numbers: number[] = []
-  for await (const page of pagesIn(objects, prefix)) {
+  for await (const page of pagesIn(objects, prefix, hints)) {
     const found = page.map(({ name }) => name.slice(prefix.length)).filter((rest) => digits.test(rest))
     numbers = [...new Set([...numbers, ...found.map(Number)])].sort((a, b) => a - b).slice(-MOST_NUMBERS)
   }
@@ -110,7 +129,7 @@ export async function highestNumbers(
 /** The `list` of a store that has `pages`. */
 export async function listOfPages(objects: ObjectStore, prefix: string): Promise<readonly StoredObject[]> {
   const found = new Map<string, StoredObject>()
-  for await (const page of pagesIn(objects, prefix, MOST_LISTED))
+  for await (const page of pagesIn(objects, prefix, { most: MOST_LISTED }))
     for (const each of page) found.set(each.name, each)
   return [...found.values()].sort((one, other) => (one.name < other.name ? -1 : 1))
 }

@@ -57,6 +57,8 @@ export class Timelines {
   readonly #objects: ObjectStore
   readonly #key: Cipher | undefined
   readonly #markers: PartStore
+  /** Expired timelines. Only delete markers are left of them, so they are not listed again [listings-avoid-markers]. */
+  readonly #expired = new Set<number>()
 
   constructor(objects: ObjectStore, key: Cipher | undefined) {
     this.#objects = objects
@@ -74,10 +76,12 @@ export class Timelines {
         (error: unknown) => this.#withoutMarker(number, error),
       )
     // Otherwise the loss of a marker would hide its timeline.
-    const beside = new Set([Math.max(0, ...numbers) + 1, ...numbers.map((number) => number - 1)])
-    for (const number of beside)
-      if (number > 0 && !numbers.includes(number) && (await this.#newestOf({ number })) > 0)
-        numbers.push(number)
+    const next = Math.max(0, ...numbers) + 1
+    for (const number of new Set([next, ...numbers.map((each) => each - 1)])) {
+      if (number === 0 || numbers.includes(number) || this.#expired.has(number)) continue
+      if ((await this.#newestOf({ number })) > 0) numbers.push(number)
+      else if (number < next) this.#expired.add(number)
+    }
     const all: Timeline[] = await inParallel(
       numbers.sort((a, b) => a - b),
       READS_AT_ONCE,
@@ -141,6 +145,11 @@ export class Timelines {
       if (error instanceof BadObject) return timeline.damage !== undefined
       throw error
     }
+  }
+
+  /** Whether the next timeline has begun. It lists nothing, since each expired timeline leaves a delete marker [listings-avoid-markers]. */
+  async isFollowed({ number }: Timeline): Promise<boolean> {
+    return (await this.#objects.get(markerOf(number + 1), [0, 1])) !== undefined
   }
 
   storeOf({ number }: Pick<Timeline, 'number'>): PartStore {

@@ -27,7 +27,7 @@ import type { NodeOptions } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../modules/past/archive/archive-reader.ts'
 import type { Archiver } from '../modules/past/archive/archiver.ts'
-import { asFounder, type FounderLease, LEASE_MS } from '../modules/past/archive/lease.ts'
+import { asFounder, type FounderLease, LEASE_MS, RESTING_LEASE_MS } from '../modules/past/archive/lease.ts'
 import { quote } from '../ops/observe/shell-quote.ts'
 import { realClock, until } from '../ports/real-world.ts'
 import type { CheckedArchive } from './archive-option.ts'
@@ -80,7 +80,7 @@ export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
       reportedAt = performance.now()
       logger.warn(
         { code: 'ARCHIVE_IN_USE' },
-        `another mesh has the lease of the archive ${archive.url}. This peer starts when that mesh has stopped, or has been silent for ${LEASE_MS / 1000} s. A platform has to stop the old server without waiting for this one to be healthy`,
+        `another mesh has the lease of the archive ${archive.url}. This peer starts when that mesh has stopped, or has been silent for ${LEASE_MS / 1000} to ${RESTING_LEASE_MS / 1000} s. A platform has to stop the old server without waiting for this one to be healthy`,
       )
     }
     const waiting = { patienceMs: options.joinTimeoutMs ?? OVERLAP_MS, onWait }
@@ -144,7 +144,7 @@ async function look(archive: CheckedArchive, parts: FounderParts): Promise<Archi
   const { joinTimeoutMs = LOOK_MS } = parts.options
   const deadline = performance.now() + Math.min(LOOK_MS, joinTimeoutMs)
   for (;;) {
-    const objects = await openObjects(archive)
+    const objects = await openObjects(archive, { readMs: deadline - performance.now(), writeMs: 0 })
     try {
       await checkMounted(archive.url)
       return await seenIn(objects, archive.cipher)

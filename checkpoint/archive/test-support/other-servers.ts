@@ -9,7 +9,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { CreateBucketCommand, PutObjectLockConfigurationCommand, S3Client } from '@aws-sdk/client-s3'
 import { vi } from 'vitest'
-import type { BucketCredentials } from '../bucket-place.ts'
+import type { BucketCredentials } from '../bucket-credentials.ts'
+import { trustedCertificate } from './certificate.ts'
 import { freePorts } from './seaweed.ts'
 
 const STARTED = { timeout: 50_000, interval: 100 }
@@ -25,7 +26,7 @@ export interface Server {
   stop(): Promise<void>
 }
 
-/** Its bucket has Object Lock, and keeps each version for a day. */
+/** It speaks TLS. Its bucket has Object Lock, and keeps each version for a day. */
 export async function startMinio(): Promise<Server> {
   const { directory, ports, credentials } = await prepare()
   const env = {
@@ -34,7 +35,8 @@ export async function startMinio(): Promise<Server> {
     MINIO_BROWSER: 'off',
     MINIO_UPDATE: 'off',
   }
-  const args = ['server', '--address', `127.0.0.1:${ports[0]}`, 'data']
+  await trustedCertificate(directory)
+  const args = ['server', '--certs-dir', directory, '--address', `127.0.0.1:${ports[0]}`, 'data']
   return serve('minio', args, env, { directory, ports, credentials }, async (endpoint) => {
     const client = new S3Client({ endpoint, credentials: { ...credentials }, region: 'us-east-1' })
     await vi.waitFor(
@@ -92,7 +94,7 @@ async function serve(
   { directory, ports, credentials }: Awaited<ReturnType<typeof prepare>>,
   makeBucket: (endpoint: string) => Promise<void>,
 ): Promise<Server> {
-  const endpoint = `http://127.0.0.1:${ports[0]}`
+  const endpoint = `${args.includes('--certs-dir') ? 'https' : 'http'}://127.0.0.1:${ports[0]}`
   const server = spawn(program, args, {
     cwd: directory,
     env: { PATH: process.env['PATH'], HOME: directory, ...env },

@@ -5,12 +5,19 @@ import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
-import { createServer, request, type Server } from 'node:http'
-import type { AddressInfo, Socket } from 'node:net'
+import { createServer, type RequestListener, request } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import type { AddressInfo, Server, Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CreateBucketCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3'
+import {
+  CreateBucketCommand,
+  PutBucketVersioningCommand,
+  PutObjectCommand,
+  S3Client,
+} from '@aws-sdk/client-s3'
+import { type Certificate, trustedCertificate } from './certificate.ts'
 
 const HOST = '127.0.0.1'
 const BUCKET = 'archive'
@@ -38,9 +45,10 @@ export interface Seaweed {
   stop(): Promise<void>
 }
 
-/** Resolves when the bucket takes objects, which takes some seconds. It has room for 16 GB. */
-export async function startSeaweed(): Promise<Seaweed> {
+/** Resolves when the bucket takes objects, which takes some seconds. It has room for 16 GB. `isHosted`: it has TLS and keeps versions, like a bucket in production. */
+export async function startSeaweed({ isHosted = false } = {}): Promise<Seaweed> {
   const directory = await mkdtemp(join(tmpdir(), 'seaweed-'))
+  const certificate = isHosted ? await trustedCertificate(directory) : undefined
   const [admin, credentials] = [newCredentials(), newCredentials()]
   const identities = [
     identity('admin', admin, ['Admin', 'Write']),
@@ -60,15 +68,19 @@ export async function startSeaweed(): Promise<Seaweed> {
     await rm(directory, { recursive: true, force: true })
     await removeSockets(ports)
   }
-  await makeBucket(weed, port, admin).catch(async (error: unknown) => {
+  await makeBucket(weed, port, admin, isHosted).catch(async (error: unknown) => {
     await stopWeed()
     throw error
   })
-  const { server, counts, setOutage } = proxyTo(port)
-  const endpoint = `http://${HOST}:${await listen(server)}`
+  const { server, counts, setOutage } = proxyTo(port, certificate)
+  const endpoint = `${isHosted ? 'https' : 'http'}://${HOST}:${await listen(server)}`
   return {
     credentials,
-    env: { AWS_ACCESS_KEY_ID: credentials.accessKeyId, AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey },
+    env: {
+      AWS_ACCESS_KEY_ID: credentials.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
+      ...(certificate && { NODE_EXTRA_CA_CERTS: certificate.file }),
+    },
     endpoint,
     counts,
     url: (prefix = '') => `s3://${BUCKET}/${prefix}?endpoint=${endpoint}`,
@@ -106,6 +118,7 @@ async function makeBucket(
   weed: ChildProcess,
   port: number,
   credentials: Seaweed['credentials'],
+  hasVersions: boolean,
 ): Promise<void> {
   let output = ''
   weed.stderr!.on('data', (chunk) => {
@@ -124,7 +137,11 @@ async function makeBucket(
     while (weed.exitCode === null && !options.abortSignal.aborted) {
       await client.send(new CreateBucketCommand({ Bucket: BUCKET }), options).catch(() => {})
       const probe = new PutObjectCommand({ Bucket: BUCKET, Key: '.ready', Body: randomBytes(4096) })
-      if (await client.send(probe, options).catch(() => undefined)) return
+      if (await client.send(probe, options).catch(() => undefined)) {
+        const versioning = { Bucket: BUCKET, VersioningConfiguration: { Status: 'Enabled' } } as const
+        if (hasVersions) await client.send(new PutBucketVersioningCommand(versioning), options)
+        return
+      }
       await sleep(100)
     }
     throw new Error(`SeaweedFS has not started:\n${output}`)
@@ -133,10 +150,10 @@ async function makeBucket(
   }
 }
 
-function proxyTo(port: number) {
+function proxyTo(port: number, certificate: Certificate | undefined) {
   const counts = { requests: 0, bytesUp: 0, bytesDown: 0 }
   let outage: Outage | undefined
-  const server = createServer((incoming, outgoing) => {
+  const forward: RequestListener = (incoming, outgoing) => {
     counts.requests++
     incoming.on('data', (chunk: Buffer) => {
       counts.bytesUp += chunk.length
@@ -152,7 +169,8 @@ function proxyTo(port: number) {
     })
     incoming.pipe(forwarded.on('error', () => outgoing.destroy()))
     outgoing.on('close', () => outgoing.writableFinished || forwarded.destroy())
-  })
+  }
+  const server = certificate ? createTlsServer(certificate, forward) : createServer(forward)
   server.on('connection', (socket: Socket) => outage === 'refusing' && socket.resetAndDestroy())
   const setOutage = (next: Outage | undefined): void => {
     outage = next

@@ -2,7 +2,7 @@
 
 export { ArchiveReader, iso, reachOf, readSource } from './archive/archive-reader.ts'
 export type { ArchiveInit } from './archive/archiver.ts'
-export { ArchiveLease, asFounder, LEASE_MS } from './archive/lease.ts'
+export { ArchiveLease, asFounder, LEASE_MS, RESTING_LEASE_MS } from './archive/lease.ts'
 export { lengthOf, type Moment } from './archive/moment.ts'
 export { wholeBlocksOf } from './archive/terms.ts'
 export { verifyObjects } from './archive/verification.ts'

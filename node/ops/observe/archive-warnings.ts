@@ -180,7 +180,7 @@ const uncleaned = (status: ArchiveStatus | undefined): readonly Warning[] =>
         {
           key: 'archive not cleaned',
           code: 'ARCHIVE_NOT_CLEANED',
-          text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. Uploads continue. Give the mesh permission to delete there`,
+          text: `expired objects stay in the archive ${status.address}, also those with erased data: ${status.uncleaned}. Uploads continue`,
           over: 'expired objects are being deleted from the archive again',
         },
       ]

@@ -11,6 +11,8 @@ import type { Warning } from './lasting-warnings.ts'
 const AWAY_MS = 5000
 /** The pause after a probe that found a lack, which a person may mend meanwhile. */
 const LACKING_MS = 60_000
+/** That pause doubles up to this. Some stores lack conditions for good, and each probe costs requests and leaves a delete marker. */
+const LONGEST_LACKING_MS = 60 * LACKING_MS
 
 const CONSEQUENCES: Readonly<Record<MissingAbility['ability'], string>> = {
   write: 'cannot write to the archive, so it makes no backup',
@@ -23,17 +25,18 @@ const CONSEQUENCES: Readonly<Record<MissingAbility['ability'], string>> = {
 
 export class BucketWarnings {
   readonly #objects: ObjectStore
-  readonly #key: Cipher | undefined
+  readonly #timelines: Timelines
   readonly #peerName: string
   /** The same for each probe, so that a bucket which deletes nothing keeps only one object. */
   readonly #name = probeName(Date.now())
   #lacks: readonly MissingAbility[] = []
   /** In monotonic milliseconds. */
   #dueAt = 0
+  #lackingMs = LACKING_MS
 
   constructor(objects: ObjectStore, key: Cipher | undefined, peerName: string) {
     this.#objects = objects
-    this.#key = key
+    this.#timelines = new Timelines(objects, key)
     this.#peerName = peerName
     this.look(performance.now())
   }
@@ -54,11 +57,13 @@ export class BucketWarnings {
     this.#dueAt = Number.POSITIVE_INFINITY
     try {
       // Rejects for the archive of another release or key, which must not be written [one-key-per-address].
-      await new Timelines(this.#objects, this.#key).all().catch((error: unknown) => {
+      await this.#timelines.all().catch((error: unknown) => {
         if (!(error instanceof StoreRefusal)) throw error
       })
       this.#lacks = await probe(this.#objects, this.#name, Date.now())
-      if (this.#lacks.length > 0) this.#dueAt = performance.now() + LACKING_MS
+      if (this.#lacks.length === 0) return
+      this.#dueAt = performance.now() + this.#lackingMs
+      this.#lackingMs = Math.min(2 * this.#lackingMs, LONGEST_LACKING_MS)
     } catch (error) {
       // The archiver reports both an outage and an archive that it cannot use.
       this.#dueAt = performance.now() + (error instanceof StoreUnavailable ? AWAY_MS : LACKING_MS)

@@ -16,6 +16,7 @@ import {
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject, ObjectOfOtherFormat, PartStore } from '../../../../checkpoint/archive/parts.ts'
+import { OF_A_RESTORE } from '../../../../checkpoint/archive/repetition.ts'
 import { pathOf, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
 import { type Timeline, Timelines } from '../../../../checkpoint/archive/timelines.ts'
 import { OtherFormat } from '../../../../checkpoint/format.ts'
@@ -80,7 +81,7 @@ async function openSource(source: string | ArchiveAddress, key: Cipher | undefin
   const address = typeof source === 'string' ? { url: source } : { ...source }
   const place = checkedAddress(address)
   if (!(await stat(place).catch(() => undefined))?.isFile())
-    return { objects: await openObjects(address), warnings: [] }
+    return { objects: await openObjects(address, OF_A_RESTORE), warnings: [] }
   try {
     return (await openOldBackup(place, key)) ?? { objects: await BackupFile.open(place), warnings: [] }
   } catch (error) {

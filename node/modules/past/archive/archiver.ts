@@ -148,6 +148,8 @@ export class Archiver {
   readonly #wake: Signal
   readonly #ownership: Ownership
   #writer: TimelineWriter | undefined
+  /** Kept, because it remembers which timelines have expired. */
+  #knownTimelines: Timelines | undefined
   /** {@link RegistryState.succeeds} when the writer was opened. */
   #succeeds: string | undefined
   /** The timeline in which a round has last met a bad object, and when. */
@@ -173,12 +175,17 @@ export class Archiver {
     this.#archive = archive
     this.#wake = new Signal(clock)
     this.#recheck = new Debounce(clock, ROUND_MS, () => this.registryChanged())
+    const isArchiverWell = (): boolean =>
+      clock.now() - this.#statusAt < RENEW_MS && this.status?.problem === undefined
     this.#ownership = new Ownership({
       ...parts,
       objects: archive?.objects,
       key: () => this.key(),
+      timelines: () => this.#timelines,
       isArchiver: () => this.#isArchiver,
-      isArchiverWell: () => clock.now() - this.#statusAt < RENEW_MS && this.status?.problem === undefined,
+      isArchiverWell,
+      settledAt: () =>
+        isArchiverWell() && this.status?.firstUpload === undefined ? this.#writer?.catalog.newest : undefined,
       hasLaterTimeline: () => this.#writer && this.#writer.later !== undefined,
       gained: () => this.#wake.raise(),
     })
@@ -375,7 +382,9 @@ export class Archiver {
   }
 
   get #timelines(): Timelines {
-    return new Timelines(this.#archive!.objects, this.key())
+    const key = this.key()
+    this.#knownTimelines ??= new Timelines(this.#archive!.objects, key)
+    return this.#knownTimelines
   }
 
   get #isArchiver(): boolean {

@@ -1,14 +1,19 @@
 // The lease says which mesh owns an archive (ADR 0076). A platform starts the new container of a shop before it stops the
 // old one. Without a lease, the new one would restore the archive at once, and lack all that the old one answers after that.
 //
-//     lease 41    mesh A                    renewed every five seconds, each time under the next number
+//     lease 41    mesh A                    renewed every five seconds, or fifteen at rest, each time under the next number
 //     lease 42    mesh A, free, complete    A has stopped, and all that it has answered is in the archive
 //     lease 43    founder B, complete       B restores
 //     lease 44    mesh B
 //
 // - [highest-lease-counts] The lease is the object with the highest number, and only lower ones are removed. A writer puts
 //   the next number, which fails if that is taken, and then lists: the number may have been used and removed long ago.
-// - [expiry-needs-no-clock] A lease has expired when one observer has seen the same number for LEASE_MS. Only the time in
+// - [steady-holder-lists-rarely] A number is removed only when KEPT later ones exist. So a holder that has renewed a moment ago
+//   need not list: had anybody written since, its put would have failed. It lists once in KEPT renewals all the same, in case
+//   its clocks have stood still. 0.6 keeps only two numbers, so until finalization each renewal lists.
+// - [resting-lease-lasts-longer] A mesh without changes renews less often, and its lease says so. Its holder may then fail for
+//   as long as any other. 0.6 would not wait longer, so no lease rests until finalization.
+// - [expiry-needs-no-clock] A lease has expired when one observer has seen the same number for its term. Only the time in
 //   which the store answers counts, because the holder could not renew in an outage either. No two clocks are compared.
 // - [unread-lease-proves-nothing] In a slow store, a listed lease is renewed and removed before the read arrives. So a lease
 //   that cannot be read counts as damaged only if a second listing still shows it as the highest.
@@ -24,14 +29,21 @@ import {
 } from '../../../../checkpoint/archive/object-store.ts'
 import { BadObject, PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { Timelines } from '../../../../checkpoint/archive/timelines.ts'
-import { flag, list, object, text } from '../../../../checkpoint/shapes.ts'
+import { flag, list, object, optional, text } from '../../../../checkpoint/shapes.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { Clock } from '../../../ports/ports.ts'
-import { Signal, sleep } from '../../../ports/timing.ts'
+import { Signal, sleep, within } from '../../../ports/timing.ts'
 
 export const RENEW_MS = 5000
 /** Three renewals may fail before the lease expires. After a crash, a successor waits this long. */
 export const LEASE_MS = 4 * RENEW_MS
+/** The pause between two renewals at rest. They are nearly all that an idle mesh asks of its bucket. */
+export const RESTING_RENEW_MS = 3 * RENEW_MS
+export const RESTING_LEASE_MS = LEASE_MS + RESTING_RENEW_MS - RENEW_MS
+/** Old leases are removed in batches of this many, and as many stay. A successor needs five minutes to write them. */
+const KEPT = 64
+/** The most that a bucket removes in one request. A process leaves the rest if removals have failed for longer. */
+const MOST_REMOVED = 1000
 const LOOK_MS = 500
 /** Only the holder's own peers compete with a renewal. If this many attempts fail, the store lists new objects too late. */
 const ATTEMPTS = 4
@@ -47,6 +59,8 @@ interface LeaseRecord {
   readonly isFree: boolean
   /** The last mesh has stopped in order, and the archive has all its changes. */
   readonly isComplete: boolean
+  /** The next renewal comes after `RESTING_RENEW_MS` [resting-lease-lasts-longer]. */
+  readonly isResting?: boolean | undefined
 }
 const HOLDER_LENGTH = 12
 /** Limited in length, because each renewal copies the IDs that it has read, which a forger could make huge. */
@@ -56,6 +70,7 @@ const holding = object<LeaseRecord>({
   formers: list(holderId),
   isFree: flag,
   isComplete: flag,
+  isResting: optional(flag),
 })
 
 export const holderOf = (id: string): string => id.slice(-HOLDER_LENGTH)
@@ -63,8 +78,12 @@ export const holderOf = (id: string): string => id.slice(-HOLDER_LENGTH)
 const FIRST_NAME = 999_999_999_999
 /** Only a forged object gets this high. A lease with a higher number would not be listed, so the archive would look vacant. */
 const LAST_NUMBER = 99_999_999_999
-const ENOUGH_LISTED = 100
 const nameOf = (number: number): string => `leases/${FIRST_NAME - number}`
+
+interface LeaseWrite extends Partial<Pick<LeaseRecord, 'isFree' | 'isComplete' | 'isResting'>> {
+  /** Asked after the put: whether this process has renewed a moment ago, and no peer of 0.6 can write [steady-holder-lists-rarely]. */
+  readonly isSteady?: () => boolean
+}
 
 /** One process's view of the lease. Its methods reject with StoreUnavailable, and must not overlap. */
 export class ArchiveLease {
@@ -75,6 +94,8 @@ export class ArchiveLease {
   #number = 0
   #quietMs = 0
   #lookedAt: number | undefined
+  /** The lowest number of a removal that has not succeeded. */
+  #unremoved: number | undefined
 
   constructor(objects: ObjectStore, key: Cipher | undefined, clock: Clock) {
     this.#store = new PartStore(objects, '', key)
@@ -83,7 +104,9 @@ export class ArchiveLease {
 
   /** Whether there is no lease, or its holder has given it back or let it expire. */
   get isVacant(): boolean {
-    return this.#number === 0 || this.seen?.isFree === true || this.#quietMs >= LEASE_MS
+    const mayRest = this.seen === undefined || this.seen.isResting
+    const termMs = mayRest ? RESTING_LEASE_MS : LEASE_MS
+    return this.#number === 0 || this.seen?.isFree === true || this.#quietMs >= termMs
   }
 
   async look(): Promise<void> {
@@ -99,25 +122,45 @@ export class ArchiveLease {
   }
 
   /** Replaces the lease in `seen`. Resolves with false if another writer was faster, and then `seen` has that writer's lease. */
-  async write(id: string, { isFree = false, isComplete = false } = {}): Promise<boolean> {
-    const [holder, number] = [holderOf(id), this.#number + 1]
+  async write(
+    id: string,
+    { isFree = false, isComplete = false, isResting, isSteady }: LeaseWrite = {},
+  ): Promise<boolean> {
+    const holder = holderOf(id)
+    const number = this.#number + 1
     if (number > LAST_NUMBER)
       throw new StoreRefusal(
         'somebody has used up the numbers of its lease. Remove the objects below leases/',
       )
     const before = this.seen ? [...this.seen.formers, this.seen.holder] : []
     const formers = before.filter((each) => each !== holder).slice(-FORMER_HOLDERS)
-    const value = { holder, formers, isFree, isComplete }
+    const value = { holder, formers, isFree, isComplete, ...(isResting && { isResting }) }
     this.#lookedAt = undefined
-    const numbers = (await this.#store.putValue(nameOf(number), value)) && (await this.#numbers())
-    if (!numbers || numbers.some((each) => each > number)) return this.look().then(() => false) // [highest-lease-counts]
+    const endsBatch = number % KEPT === 0
+    if (!(await this.#store.putValue(nameOf(number), value))) return this.look().then(() => false)
+    const highest = !endsBatch && isSteady?.() ? number : await this.#highest()
+    // The batch of such a number has been removed already.
+    if (highest > number + KEPT) void this.#store.objects.remove([nameOf(number)]).catch(() => {})
+    if (highest > number) return this.look().then(() => false) // [highest-lease-counts]
     this.seen = value
     this.#number = number
     this.#quietMs = 0
-    // Keep the previous lease for readers that have just listed it. The next renewal repeats a removal that fails.
-    const old = numbers.filter((each) => each < number - 1)
-    if (old.length > 0) void this.#store.objects.remove(old.map(nameOf)).catch(() => {}) // [cleaning-stops-no-upload]
+    if (endsBatch) void this.#removeUpTo(number - KEPT) // [cleaning-stops-no-upload]
     return true
+  }
+
+  /** Removes the batch that ends with `last`, by its numbers [listings-avoid-markers]. The next batch repeats a failure. */
+  async #removeUpTo(last: number): Promise<void> {
+    const first = Math.max(1, this.#unremoved ?? last - KEPT + 1, last - MOST_REMOVED + 1)
+    if (first > last) return
+    this.#unremoved = first
+    const names = Array.from({ length: last - first + 1 }, (_, n) => nameOf(first + n))
+    await this.#store.objects.remove(names).then(
+      () => {
+        this.#unremoved = undefined
+      },
+      () => {},
+    )
   }
 
   /** Tries to `write` while `mayWrite` accepts the lease in `seen`. Resolves with false once `mayWrite` refuses. */
@@ -159,20 +202,16 @@ export class ArchiveLease {
     throw new StoreUnavailable('it answers so slowly that its lease is renewed before it can be read')
   }
 
+  /** In a sorted store it reads one name, which comes before all removed ones [listings-avoid-markers]. */
   async #highest(): Promise<number> {
-    return (await this.#numbers()).reduce((a, b) => Math.max(a, b), 0)
-  }
-
-  async #numbers(): Promise<number[]> {
-    const numbers: number[] = []
-    for await (const page of pagesIn(this.#store.objects, 'leases/')) {
+    const { objects } = this.#store
+    let highest = 0
+    for await (const page of pagesIn(objects, 'leases/', { firstPage: 1 })) {
       const names = page.flatMap(({ name }) => /^leases\/(9\d{11})$/.exec(name)?.slice(1) ?? [])
-      for (const name of names) numbers.push(FIRST_NAME - Number(name))
-      // Stop early only if the list is sorted. A directory lists in any order, so its highest number may come last.
-      if (numbers.length >= ENOUGH_LISTED && numbers.every((each, n) => n === 0 || each < numbers[n - 1]!))
-        break
+      for (const name of names) highest = Math.max(highest, FIRST_NAME - Number(name))
+      if (highest > 0 && objects.isSorted) break
     }
-    return numbers
+    return highest
   }
 
   #read(number: number): Promise<LeaseRecord | undefined> {
@@ -225,7 +264,7 @@ export async function asFounder<Result>(
   const ended = new Signal(clock)
   let isOver = false
   const keepRenewing = async (): Promise<void> => {
-    for (await ended.wait(RENEW_MS); !isOver; await ended.wait(RENEW_MS)) renew().catch(() => {})
+    for (await ended.wait(RENEW_MS); !isOver; await ended.wait(RENEW_MS)) await renew().catch(() => {})
   }
   const confirm = async (): Promise<void> => {
     isComplete = false // From now on, the new mesh may answer calls that the archive lacks.
@@ -236,7 +275,7 @@ export async function asFounder<Result>(
     return await found({ isComplete, confirm })
   } catch (error) {
     isOver = true
-    await renew(true).catch(() => {}) // If the lease cannot be freed, it expires.
+    await within(clock, renew(true), LEASE_MS, false).catch(() => {}) // If the lease cannot be freed, it expires.
     throw error
   } finally {
     isOver = true

@@ -12,17 +12,22 @@
 
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
-import { lastKnownOf, mayFollow, Timelines } from '../../../../checkpoint/archive/timelines.ts'
+import { lastKnownOf, mayFollow, type Timelines } from '../../../../checkpoint/archive/timelines.ts'
+import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { outside } from '../../../api/running-call.ts'
 import { Signal, within } from '../../../ports/timing.ts'
 import type { PastParts } from '../parts.ts'
-import { ArchiveLease, holderOf, RENEW_MS } from './lease.ts'
+import { ArchiveLease, holderOf, LEASE_MS, RENEW_MS, RESTING_RENEW_MS } from './lease.ts'
 
 export interface OwnershipInit extends Pick<PastParts, 'mesh' | 'clock' | 'closed'> {
   readonly objects: ObjectStore | undefined
   /** Throws if this peer lacks the key that others have. */
   key(): Cipher | undefined
+  /** Throws like `key`. */
+  timelines(): Timelines
   isArchiver(): boolean
+  /** The number of the last manifest, if this peer is the archiver and has no problem. While it stays, the mesh is at rest. */
+  settledAt(): number | undefined
   /** Whether the archiver has lately reported that all is well. If not, the other peers renew the lease, too. */
   isArchiverWell(): boolean
   /** Whether a later timeline follows the one that this peer writes. Undefined if it writes none. */
@@ -31,12 +36,22 @@ export interface OwnershipInit extends Pick<PastParts, 'mesh' | 'clock' | 'close
   gained(): void
 }
 
+/** A renewal that has succeeded, and the two clocks at its beginning. */
+interface Renewal {
+  readonly now: number
+  readonly wall: number
+  readonly settledAt: number | undefined
+  readonly isResting: boolean
+}
+
 export class Ownership {
   readonly #init: OwnershipInit
   readonly #ended: Signal
   #lease: ArchiveLease | undefined
   /** The result of this peer's last renewal. `foreign`: another mesh has the lease, and this mesh has never had it. */
   #standing: 'unknown' | 'owner' | 'foreign' | 'superseded' | 'released' = 'unknown'
+  /** Undefined unless it is the last thing that this peer has done with the lease. */
+  #renewal: Renewal | undefined
   #queue: Promise<unknown> = Promise.resolve()
   #isRunning = false
   #isRecording = false
@@ -70,11 +85,19 @@ export class Ownership {
 
   /** Renews the lease, or finds out why not. Resolves with whether this mesh has it. Rejects like `Timelines.all`. */
   renew(): Promise<boolean> {
-    return this.#serially(async (lease, meshId) => {
+    return this.#serially(async (lease, meshId, last) => {
+      const { clock, settledAt } = this.#init
       const before = this.#standing
       // The later timeline may be that of a rescued copy, which has the same mesh ID. Renewing here would keep the lease from it.
       if (before === 'released' || this.#init.hasLaterTimeline()) return false
-      const isRenewed = await lease.writeIf(() => this.#isOwn(lease.seen?.holder), meshId)
+      const isResting = last !== undefined && this.#isUnchangedSince(last)
+      const renewal = { now: clock.now(), wall: clock.wall(), settledAt: settledAt(), isResting }
+      const isSteady = (): boolean => last !== undefined && this.#maySave && this.#ageOf(last) < LEASE_MS
+      const isRenewed = await lease.writeIf(() => this.#isOwn(lease.seen?.holder), meshId, {
+        isResting,
+        isSteady,
+      })
+      if (isRenewed) this.#renewal = renewal
       this.#standing = isRenewed ? 'owner' : await this.#contend(lease, meshId)
       this.follow()
       if (this.#standing === 'owner' && before !== 'owner' && before !== 'unknown') this.#init.gained()
@@ -97,10 +120,10 @@ export class Ownership {
   }
 
   async #contend(lease: ArchiveLease, meshId: string): Promise<'owner' | 'foreign' | 'superseded'> {
-    const { mesh, objects, key, isArchiver } = this.#init
+    const { mesh, timelines, isArchiver } = this.#init
     // Read the lease first. Otherwise this peer could find it free, and miss the timeline that its holder has just begun.
     await lease.look()
-    const all = await new Timelines(objects!, key()).all() // [one-key-per-address]
+    const all = await timelines().all() // [one-key-per-address]
     const { seen } = lease
     // A damaged timeline proves no successor, so it is ignored. But if the lease is readable, the timeline may be its holder's.
     const last = seen ? all.at(-1) : lastKnownOf(all)
@@ -117,18 +140,45 @@ export class Ownership {
     return wasOwner ? 'superseded' : 'foreign' // [only-a-successor-supersedes]
   }
 
+  /** Whether to save requests: they cost something, and no peer of 0.6 shares the lease [steady-holder-lists-rarely]. */
+  get #maySave(): boolean {
+    const { mesh, objects } = this.#init
+    return !objects!.isMounted && (mesh.registry?.version ?? FIRST_VERSION) > FIRST_VERSION
+  }
+
+  /** By both clocks, because the monotonic one may stand still while a machine is suspended. */
+  #ageOf({ now, wall }: Renewal): number {
+    const { clock } = this.#init
+    return Math.max(clock.now() - now, Math.abs(clock.wall() - wall))
+  }
+
+  #isUnchangedSince({ settledAt }: Renewal): boolean {
+    return this.#maySave && settledAt !== undefined && settledAt === this.#init.settledAt()
+  }
+
+  /** Whether a turn of `#run` needs no renewal [resting-lease-lasts-longer]. */
+  get #mayRest(): boolean {
+    const last = this.#renewal
+    if (!last?.isResting || !this.#isUnchangedSince(last)) return false
+    return this.#ageOf(last) < RESTING_RENEW_MS - RENEW_MS / 2 // A timer may be a little early.
+  }
+
   /** The IDs of this mesh's peers count too, because a founder holds the lease under its peer ID. */
   #isOwn(holder: string | undefined): boolean {
     const { pointer, self, registry } = this.#init.mesh
     return [pointer!.meshId, self, ...(registry?.peers.keys() ?? [])].some((id) => holderOf(id) === holder)
   }
 
-  #serially<Result>(work: (lease: ArchiveLease, meshId: string) => Promise<Result>): Promise<Result> {
+  #serially<Result>(
+    work: (lease: ArchiveLease, meshId: string, last: Renewal | undefined) => Promise<Result>,
+  ): Promise<Result> {
     const { mesh, objects, key, clock } = this.#init
     const done = this.#queue.then(() => {
       const cipher = key()
       this.#lease ??= new ArchiveLease(objects!, cipher, clock)
-      return work(this.#lease, mesh.pointer!.meshId)
+      const last = this.#renewal
+      this.#renewal = undefined
+      return work(this.#lease, mesh.pointer!.meshId, last)
     })
     this.#queue = done.catch(() => {})
     return done
@@ -139,6 +189,7 @@ export class Ownership {
     const { mesh, closed, isArchiver, isArchiverWell } = this.#init
     this.#isRunning = true
     for (await this.#ended.wait(RENEW_MS); !closed(); await this.#ended.wait(RENEW_MS)) {
+      if (this.#mayRest) continue
       const standsIn = !isArchiverWell() && !mesh.registry?.isSuperseded
       // Ignore a failure: the archiver's rounds report a store that fails.
       if (isArchiver() || standsIn || this.#standing === 'superseded')

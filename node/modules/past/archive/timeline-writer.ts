@@ -188,15 +188,20 @@ export class TimelineWriter {
   #timelines: readonly Timeline[]
 
   /** Rejects with ForeignArchive [own-timeline-only], Overtaken, OtherFormat, BadObject or StoreUnavailable. */
-  static async open(given: TimelineWriterInit): Promise<TimelineWriter> {
-    const { mesh, clock, timelines } = given
+  static async open(init: TimelineWriterInit): Promise<TimelineWriter> {
+    const { mesh, clock, timelines } = init
     const { meshId, succeeds } = mesh.registry!
     const all = await timelines.all()
-    const init = { ...given, retentionMs: (await retentionIn(timelines, all)) ?? given.retentionMs }
+    // Not before it is needed: a mesh that is refused comes back each minute [listings-avoid-markers].
+    const withRetention = async (): Promise<TimelineWriterInit> => ({
+      ...init,
+      retentionMs: (await retentionIn(timelines, all)) ?? init.retentionMs,
+    })
     const last = lastKnownOf(all)
     const begin = async (): Promise<TimelineWriter> => {
       // Only the holder of the lease may begin a timeline [own-timeline-only].
       if (!(await init.renewLease())) throw new ForeignArchive('another mesh')
+      const inherited = await withRetention()
       const begun = await timelines.begin(
         all,
         { meshId, at: Math.round(clock.wall()) },
@@ -204,7 +209,7 @@ export class TimelineWriter {
       )
       if (begun === undefined) throw new Overtaken()
       return new TimelineWriter(
-        init,
+        inherited,
         await presentTerms(init),
         [...all, begun],
         begun,
@@ -224,7 +229,7 @@ export class TimelineWriter {
       if (continues(terms, position))
         return isDamaged && timeline === last
           ? begin()
-          : new TimelineWriter(init, terms, all, timeline, catalog)
+          : new TimelineWriter(await withRetention(), terms, all, timeline, catalog)
       if (timeline === last && position!.generation < terms.generation) return begin()
     }
     throw new ForeignArchive(own.length > 0 ? ANOTHER_HISTORY : `the mesh ${last!.meshId.slice(0, 8)}`)
@@ -625,12 +630,12 @@ export class TimelineWriter {
     const isDue = isWriting && clock.now() - this.#checkedAt >= CHECK_MS
     if ((isDue || timelines.isMounted) && !(await timelines.has(this.timeline))) throw new Overtaken()
     if (!isDue) return
-    const present = new Set(await manifestsIn(this.catalog.store))
+    const present = new Set(
+      await manifestsIn(this.catalog.store, this.catalog.chain[0] ?? this.catalog.newest),
+    )
     if (present.values().some((n) => n > this.catalog.newest)) throw new Overtaken() // [writer-ends-with-boot]
     if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
-    const numbers = await timelines.numbers()
-    if (this.later === undefined && numbers.some((number) => number > this.timeline.number))
-      throw new Overtaken()
+    if (this.later === undefined && (await timelines.isFollowed(this.timeline))) throw new Overtaken()
     this.#checkedAt = clock.now()
   }
 
