@@ -1,46 +1,14 @@
 // A restore is killed at each of its writes. The test copies the data directory after each write, and starts a peer on each copy.
 
-import {
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../api/close.ts'
 import { Actor, createNode, type NodeOptions, restoreMesh } from '../index.ts'
 import { ReservedPorts } from './platform/reserved-ports.ts'
-
-const writes = vi.hoisted(() => ({ after: () => {} }))
-
-vi.mock('node:fs/promises', async (original) => {
-  const real = await original<typeof import('node:fs/promises')>()
-  const watched = <Args extends unknown[], Result>(write: (...args: Args) => Promise<Result>) =>
-    function (this: unknown, ...args: Args): Promise<Result> {
-      return write.apply(this, args).finally(() => writes.after())
-    }
-  const open: typeof real.open = async (...args) => {
-    const handle = await real.open(...args)
-    for (const name of ['write', 'writev', 'writeFile', 'truncate', 'sync', 'datasync'] as const)
-      Object.assign(handle, { [name]: watched(handle[name] as () => Promise<unknown>) })
-    return handle
-  }
-  return {
-    ...real,
-    open: watched(open),
-    mkdir: watched(real.mkdir),
-    rename: watched(real.rename),
-    rm: watched(real.rm),
-    rmdir: watched(real.rmdir),
-  }
-})
+import { CrashImages } from './test-support/crash-images.ts'
 
 class Notes extends Actor<{ all: string[] }> {
   override state = { all: [] as string[] }
@@ -75,32 +43,9 @@ function replace(path: string, from: string): void {
 async function* crashesOf(restore: () => Promise<unknown>): AsyncGenerator<string> {
   rmSync(dataDir, { recursive: true, force: true })
   replace(archive, original)
-  const images = new Map<string, string>()
-  writes.after = () => {
-    if (!existsSync(dataDir)) return
-    const image = mkdtempSync(join(root, 'image-'))
-    const state: string[] = []
-    const filter = (path: string): boolean => {
-      const found = statSync(path, { throwIfNoEntry: false })
-      state.push(`${path.slice(dataDir.length)} ${found?.size}`)
-      return found !== undefined && !found.isSocket()
-    }
-    try {
-      cpSync(dataDir, image, { recursive: true, filter })
-    } catch {
-      return // A thread has renamed a file during the copy. That write is followed by a copy of its own.
-    }
-    images.set(state.join('\n'), image)
-  }
-  await restore().finally(() => {
-    writes.after = () => {}
-  })
-  expect(images.size).toBeGreaterThan(20)
-  for (const [state, image] of images) {
-    rmSync(dataDir, { recursive: true, force: true })
-    renameSync(image, dataDir)
-    if (readdirSync(dataDir).length > 0) yield state
-  }
+  const images = await CrashImages.during(dataDir, restore)
+  expect(images.count).toBeGreaterThan(20)
+  for (const files of images) if (readdirSync(dataDir).length > 0) yield files
 }
 
 async function expectWhole(state: string, options: Partial<NodeOptions> = {}): Promise<void> {
