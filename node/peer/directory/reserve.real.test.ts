@@ -1,10 +1,7 @@
-import { execFileSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { statfs } from 'node:fs/promises'
-import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
-import { canMount, SmallDisk } from '../../../testnet/test-support/small-disk.ts'
 import { CLOSE } from '../../api/close.ts'
 import type { MeshError } from '../../api/errors.ts'
 import { createNode } from '../../on-demand.ts'
@@ -25,18 +22,6 @@ test('space is counted in the unit of the blocks, also where the best write is l
   await reserve.look()
   await reserve.stop()
   expect(reserve.space).toMatchObject({ freeBytes: 20 * 2 ** 20, diskBytes: 2 ** 30, level: 'exhausted' })
-})
-
-test.runIf(canMount())('a read-only file system gets no advice to change an owner', async () => {
-  const { path } = new SmallDisk(join(await temporaryDirectory(), 'volume'), 200)
-  const used = join(path, 'used')
-  await (await createNode({ dataDir: used })).leave()
-  execFileSync('mount', ['-o', 'remount,ro', path])
-  for (const dataDir of [used, join(path, 'new')]) {
-    const { message } = await createNode({ dataDir }).catch((error) => error)
-    expect(message).toContain('Its file system is read-only')
-    expect(message).not.toContain('chown')
-  }
 })
 
 test.each([

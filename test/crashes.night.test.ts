@@ -1,5 +1,5 @@
 // Each command that changes both the registry and a file, killed at each of its writes. After the next start it has happened or
-// it has not, no answered call is missing, and a repetition ends it. peer/restoring.night.test.ts does the same for a restore.
+// it has not, no answered call is missing, and a repetition ends it. node/peer/restoring.night.test.ts does the same for a restore.
 
 import { randomBytes } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -7,11 +7,11 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { installed } from '../../test/releases/installed.ts'
-import { CLOSE } from '../api/close.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions, restoreMesh } from '../index.ts'
-import { addressesOf, isWhole, secretOf, soon, tempDir } from '../net/trust/test-support/nodes.ts'
-import { CrashImages } from '../peer/test-support/crash-images.ts'
+import { CLOSE } from '../node/api/close.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions, restoreMesh } from '../node/index.ts'
+import { addressesOf, isWhole, secretOf, soon, tempDir } from '../node/net/trust/test-support/nodes.ts'
+import { CrashImages } from '../node/peer/test-support/crash-images.ts'
+import { installed } from './releases/installed.ts'
 
 vi.setConfig({ testTimeout: 600_000 })
 
