@@ -1312,9 +1312,8 @@ test('[steady-holder-lists-rarely]: an idle month takes under 180,000 requests, 
   expect((await objects.list('leases/')).length).toBeLessThanOrEqual(128)
 })
 
-test('[listings-avoid-markers]: a busy mesh passes none, and a refused copy only one for each expired timeline', async () => {
+test('[listings-avoid-markers]: a busy mesh and a refused copy pass only one for each expired timeline', async () => {
   const objects = new VersionedObjects()
-  objects.markers.add('timelines/0')
   const at = await meshOf(1, { archive: { objects, retentionMs: 60_000 } })
   await at.mesh.clock.run(10_000)
   objects.passed.clear()
@@ -1332,7 +1331,7 @@ test('[listings-avoid-markers]: a busy mesh passes none, and a refused copy only
   await copy.mesh.clock.run(10_000)
   objects.passed.clear()
   await copy.mesh.clock.run(130_000)
-  expect([...objects.passed]).toEqual(['timelines/0', 'timelines/1'])
+  expect([...objects.passed]).toEqual(['timelines/1'])
 })
 
 test('[resting-lease-lasts-longer]: a mesh at rest may be cut off for 9 s, wherever that begins', async () => {

@@ -5,7 +5,8 @@
 //
 // - [store-reads-are-bounded] Others can write to a store, and a server can send anything. So no download and no listing goes
 //   on for ever, or takes more memory than the limits below.
-// - [listings-avoid-markers] No listing that a running mesh repeats leads through names that were removed.
+// - [listings-avoid-markers] No listing that a running mesh repeats leads through names that were removed. The exception
+//   is `timelines/`, where a marker with any higher number counts, and which loses only one name for each restore.
 
 /** The most that is fetched in one piece: four times the largest block, and the catalog of two million frames. */
 export const MOST_READ_BYTES = 64 * 1024 * 1024

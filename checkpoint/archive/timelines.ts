@@ -147,11 +147,6 @@ export class Timelines {
     }
   }
 
-  /** Whether the next timeline has begun. It lists nothing, since each expired timeline leaves a delete marker [listings-avoid-markers]. */
-  async isFollowed({ number }: Timeline): Promise<boolean> {
-    return (await this.#objects.get(markerOf(number + 1), [0, 1])) !== undefined
-  }
-
   storeOf({ number }: Pick<Timeline, 'number'>): PartStore {
     return new PartStore(this.#objects, `${number}/`, this.#key)
   }

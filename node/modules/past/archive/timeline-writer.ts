@@ -635,7 +635,9 @@ export class TimelineWriter {
     )
     if (present.values().some((n) => n > this.catalog.newest)) throw new Overtaken() // [writer-ends-with-boot]
     if (!this.catalog.chain.every((n) => present.has(n))) this.catalog.beginAnew()
-    if (this.later === undefined && (await timelines.isFollowed(this.timeline))) throw new Overtaken()
+    const numbers = await timelines.numbers()
+    if (this.later === undefined && numbers.some((number) => number > this.timeline.number))
+      throw new Overtaken()
     this.#checkedAt = clock.now()
   }
 
