@@ -12,7 +12,8 @@ import { argument, type CommandRun, type CommandSpec, type CommonOptions } from 
 import { InterruptedError, viewError } from './helpers/errors.ts'
 import { waitFor, withInterrupt } from './helpers/interrupts.ts'
 import { wrap } from './helpers/output.ts'
-import { parseActor, parseArgument, parseDuration } from './helpers/parse.ts'
+import { parseActor, parseArgument } from './helpers/parse.ts'
+import { parseDuration } from './helpers/parse-time.ts'
 
 interface Options extends CommonOptions {
   readonly timeout?: number

@@ -21,7 +21,8 @@ import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { LiveLines, type LiveState } from './helpers/live.ts'
 import { loadActors } from './helpers/load-actors.ts'
-import { MAX_PROCESSES, MAX_TESTNET_PEERS, parseCount, parseDuration, parseNames } from './helpers/parse.ts'
+import { MAX_PROCESSES, MAX_TESTNET_PEERS, parseCount, parseNames } from './helpers/parse.ts'
+import { parseDuration } from './helpers/parse-time.ts'
 import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 
 /** Its phases last for minutes, so a log needs signs of life. */

@@ -16,7 +16,7 @@ import { ReleaseThread, type StatesToTry } from './helpers/check-thread.ts'
 import { argument, type CommandRun, type CommandSpec, collect } from './helpers/command.ts'
 import { ActorsModuleError, UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
-import { parseDuration } from './helpers/parse.ts'
+import { parseDuration } from './helpers/parse-time.ts'
 
 /** Enough to load a large app on a busy machine. A peer would have given up on such a start long before. */
 const TIMEOUT_MS = 30_000

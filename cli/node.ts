@@ -18,14 +18,8 @@ import type { Io } from './helpers/io.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startingText, startText } from './helpers/node-text.ts'
-import {
-  MAX_PROCESSES,
-  parseAddress,
-  parseCount,
-  parseDuration,
-  parseLabels,
-  parseResources,
-} from './helpers/parse.ts'
+import { MAX_PROCESSES, parseAddress, parseCount, parseLabels, parseResources } from './helpers/parse.ts'
+import { parseDuration } from './helpers/parse-time.ts'
 import {
   isOwnWorker,
   joinPrimary,

@@ -18,7 +18,8 @@ import { argument, type CommandRun, type CommandSpec } from './helpers/command.t
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, duration, wrap } from './helpers/output.ts'
-import { parseCount, parseTime } from './helpers/parse.ts'
+import { parseCount } from './helpers/parse.ts'
+import { parseTime } from './helpers/parse-time.ts'
 
 interface Options extends KeyOptions {
   readonly at?: number

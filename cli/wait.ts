@@ -15,7 +15,8 @@ import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { migrationText } from './helpers/migration-text.ts'
 import { copyProgress, count, duration } from './helpers/output.ts'
-import { parseCount, parseDuration } from './helpers/parse.ts'
+import { parseCount } from './helpers/parse.ts'
+import { parseDuration } from './helpers/parse-time.ts'
 
 const POLL_MS = 100
 const CONFIRM_MS = 1000

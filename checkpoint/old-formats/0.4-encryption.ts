@@ -11,6 +11,7 @@
 
 import { createDecipheriv, createHmac } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { keyBytesOf } from '../key-text.ts'
 import { reasonOf } from '../store/errors.ts'
 
 export const OLD_KEY_FILE = 'MESH_OLD_KEY_FILE'
@@ -20,7 +21,6 @@ const PART = 2
 const HALF_BYTES = 12
 const NONCE_BYTES = 2 * HALF_BYTES
 const TAG_BYTES = 16
-const KEY_BYTES = 32
 
 /** The `Cipher` of an archive is one, too: only the labels and the first byte have changed since 0.4. */
 interface Key {
@@ -53,8 +53,8 @@ export function oldKeys(): readonly Key[] {
 }
 
 function keyOf(line: string): Key {
-  const key = Buffer.from(line, /^[0-9a-f]{64}$/i.test(line) ? 'hex' : 'base64')
-  if (key.length !== KEY_BYTES) throw new Error('each line must be a key, as 64 hex digits or in base64')
+  const key = keyBytesOf(line)
+  if (key === undefined) throw new Error('each line must be a key, as 64 hex digits or in base64')
   const derive = (purpose: string, from: Uint8Array): Buffer =>
     createHmac('sha256', key).update(`actor-mesh/1 ${purpose} `).update(from).digest()
   return {

@@ -7,7 +7,8 @@ import { ControlError } from '../../node/ops/control/wire.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
 import { count, table, wrap } from '../helpers/output.ts'
-import { parseArgument, parseCount, parseDuration } from '../helpers/parse.ts'
+import { parseArgument, parseCount } from '../helpers/parse.ts'
+import { parseDuration } from '../helpers/parse-time.ts'
 
 interface Options extends CommonOptions, Readonly<Partial<Record<(typeof BOUNDS)[number], string>>> {
   readonly reverse: boolean

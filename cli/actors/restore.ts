@@ -12,7 +12,8 @@ import { UsageError } from '../helpers/errors.ts'
 import { EXIT, type ExitCode } from '../helpers/exit-codes.ts'
 import { waitFor } from '../helpers/interrupts.ts'
 import { count, wrap } from '../helpers/output.ts'
-import { parseActor, parseRecord, parseTime } from '../helpers/parse.ts'
+import { parseActor, parseRecord } from '../helpers/parse.ts'
+import { parseTime } from '../helpers/parse-time.ts'
 
 interface Options extends KeyOptions {
   readonly at?: number

@@ -1,17 +1,9 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { parseBytes } from '../../node/adapters/environment.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 import { duration, percentile, table } from './output.ts'
-import {
-  parseActor,
-  parseAddress,
-  parseArgument,
-  parseCount,
-  parseDuration,
-  parseLabels,
-  parseResources,
-  parseTime,
-} from './parse.ts'
+import { parseActor, parseAddress, parseArgument, parseCount, parseLabels, parseResources } from './parse.ts'
+import { parseDuration, parseTime } from './parse-time.ts'
 
 test.each([
   ['zone=a', { zone: 'a' }],
@@ -79,15 +71,19 @@ test.each(['{a: 1}', '[1', '"open', ' '])('argument %j is refused', (text) => {
 })
 
 test.each([
-  ['1500', 1500],
+  ['1h30m', 5_400_000],
+  ['1 hour, 30 minutes', 5_400_000],
   ['500ms', 500],
   ['5s', 5000],
   ['1.5m', 90_000],
   ['2 hours', 7_200_000],
 ])('duration %s', (text, ms) => expect(parseDuration(text, '--timeout')).toBe(ms))
-test.each(['0', '-1s', '5y', '1 month', '5 ', 'soon', '99999m'])('duration %s is refused', (text) => {
-  expect(() => parseDuration(text, '--timeout')).toThrow('--timeout')
-})
+test.each(['0', '30', '1h30', '-1s', '5y', '1 month', '5 ', 'soon', '99999m'])(
+  'duration %s is refused',
+  (text) => {
+    expect(() => parseDuration(text, '--timeout')).toThrow('--timeout')
+  },
+)
 
 test('actors and counts', () => {
   expect(parseActor('Counter/a/b')).toEqual({ type: 'Counter', name: 'a/b' })
@@ -119,10 +115,17 @@ test.each([
   ['512MiB', 2 ** 29],
   ['2Gi', 2 ** 31],
   ['1.5gb', 1.5e9],
-  ['1073741824', 2 ** 30],
+  ['512 MiB', 2 ** 29],
+  ['1073741824B', 2 ** 30],
 ])('size %j', (text, bytes) => expect(parseBytes(text, '--memory', 2 ** 28)).toBe(bytes))
 
-test.each(['512', '100MiB', 'much', ''])('size %j is refused', (text) => {
+test('a size without a unit is bytes only where Kubernetes passes one', () => {
+  expect([parseBytes('1073741824', 'MESH_MEMORY', 0), parseBytes('0', '--retained', 0)]).toEqual([2 ** 30, 0])
+  expect(() => parseBytes('1073741824', '--memory', 0)).toThrow('has no unit')
+  expect(() => parseBytes('500', 'MESH_DISK_RESERVE', 0)).toThrow('has no unit')
+})
+
+test.each(['100MiB', 'much', ''])('size %j is refused', (text) => {
   expect(() => parseBytes(text, '--memory', 2 ** 28)).toThrow('at least 256MiB')
 })
 
@@ -130,11 +133,35 @@ test.each([
   ['2026-03-01T14:30:00Z', Date.UTC(2026, 2, 1, 14, 30)],
   ['2026-03-01T14:30:05.250+02:00', Date.UTC(2026, 2, 1, 12, 30, 5, 250)],
   ['2026-03-01 14:30', new Date(2026, 2, 1, 14, 30).getTime()],
+  ['2026-03-01 14:30:05.250123+00', Date.UTC(2026, 2, 1, 14, 30, 5, 250)],
+  ['2026-03-01 14:30:05.250 UTC', Date.UTC(2026, 2, 1, 14, 30, 5, 250)],
+  ['2026-03-01 14:30:00 +0530', Date.UTC(2026, 2, 1, 9)],
+  ['Sun Mar 1 14:30:00 2026 -0100', Date.UTC(2026, 2, 1, 15, 30)],
+  ['Sun Mar  1 14:30:00 UTC 2026', Date.UTC(2026, 2, 1, 14, 30)],
+  ['Sun, 1 Mar 2026 14:30:00 +0100', Date.UTC(2026, 2, 1, 13, 30)],
+  ['15 minutes ago', 10_000_000 - 900_000],
   ['15m', 10_000_000 - 900_000],
   ['2h', 10_000_000 - 7_200_000],
 ])('the time %j', (text, time) => expect(parseTime(text, '--at', 10_000_000)).toBe(time))
 
-test.each(['2026-03-01', '2026-02-30T10:00Z', '2026-03-01T25:00', '14:30', '15', 'noon', '100 years'])(
-  'the time %j is refused',
-  (text) => expect(() => parseTime(text, '--at', 10_000_000)).toThrow('is not a time'),
+test.each([
+  '2026-03-01',
+  '2026-02-30T10:00Z',
+  '2026-03-01T25:00',
+  '2026-03-01 14:30 BST',
+  '14:30',
+  '15',
+  'noon',
+  '100 years',
+])('the time %j is refused', (text) =>
+  expect(() => parseTime(text, '--at', 10_000_000)).toThrow('is not a time'),
+)
+
+test.each(['2026-10-25 02:30', '2026-03-29 02:30'])(
+  'the local time %s, which is not one time, is refused',
+  (text) => {
+    const zone = vi.spyOn(Temporal.Now, 'timeZoneId').mockReturnValue('Europe/Berlin')
+    onTestFinished(() => zone.mockRestore())
+    expect(() => parseTime(text, '--at')).toThrow(/02:30\+0[12]:00 or .+02:30\+0[12]:00/)
+  },
 )

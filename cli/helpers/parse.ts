@@ -2,8 +2,8 @@
 
 import { ROLES, type Role } from '../../mesh/registry/roles.ts'
 import { isAmount, MAX_AMOUNT } from '../../mesh/resources.ts'
+import { hostPortOf } from '../../node/net/host-port.ts'
 import { checkDepth } from '../../node/ops/control/json-bytes.ts'
-import { msOf } from '../../testnet/duration.ts'
 import { UsageError } from './errors.ts'
 
 /** `zone=a,disk=ssd` → labels. */
@@ -46,9 +46,8 @@ export function parseAddress(text: string, flag: '--listen' | '--join'): string 
       `${flag}: "${text}" is not a TCP multiaddress; write /ip4/192.0.2.7/tcp/4001 or 192.0.2.7:4001`,
     )
   }
-  const match = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):(\d{1,5})$/.exec(text)
-  const port = Number(match?.[2])
-  if (!match || port > 65_535)
+  const port = hostPortOf(text)?.port
+  if (port === undefined)
     throw new UsageError(`${flag}: "${text}" is not host:port; write for example 192.0.2.7:4001`)
   if (port === 0 && flag === '--join')
     throw new UsageError(`--join: "${text}" needs the port the peer listens on`)
@@ -100,40 +99,6 @@ export function parseArgument(text: string): unknown {
       )
     return text
   }
-}
-
-/** `1500`, `1500ms`, `5s`, `2m`, `1h` → milliseconds, as many as a timer can wait. */
-export function parseDuration(text: string, flag: string): number {
-  const ms = msOf(text)
-  if (!(ms > 0) || ms > 2 ** 31 - 1)
-    throw new UsageError(`${flag}: "${text}" is not a duration; write for example 500ms, 5s or 2m`)
-  return ms
-}
-
-/** `10m`, `2h`, `30d` → milliseconds. The unit is needed: a bare number would be meant as days, or as seconds. */
-export function parseLongDuration(text: string, flag: string): number {
-  const ms = /\d$/.test(text) ? Number.NaN : msOf(text)
-  if (!(ms > 0))
-    throw new UsageError(`${flag}: "${text}" is not a duration; write for example 10m, 2h or 30d`)
-  return ms
-}
-
-const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)?$/
-
-/**
- * `2026-03-01T14:30:00Z`, `2026-03-01 14:30` (local time), or `15m` (so long before `now`) → milliseconds since 1970.
- * A date alone is refused, because it might mean the beginning of that day or its end.
- */
-export function parseTime(text: string, flag: string, now = Date.now()): number {
-  const day = ISO_TIME.exec(text)?.[1]
-  // `Date.parse` takes February 30 for a day in March.
-  const isDay = day !== undefined && new Date(day).toJSON()?.startsWith(day)
-  const ago = /\d$/.test(text) ? Number.NaN : msOf(text)
-  const time = isDay ? Date.parse(text.replace(' ', 'T')) : Math.floor(now - ago)
-  if (time >= 0) return time
-  throw new UsageError(
-    `${flag}: "${text}" is not a time; write for example 2026-03-01T14:30:00Z, 2026-03-01T14:30 for local time, or 15m for 15 minutes ago`,
-  )
 }
 
 export function parseCount(text: string, flag: string, min: number, max: number): number {

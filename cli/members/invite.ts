@@ -6,7 +6,8 @@ import { DEFAULT_INVITE, MAX_INVITE_USES } from '../../node/api/membership.ts'
 import { argument, type CommandSpec, type CommonOptions } from '../helpers/command.ts'
 import { inviteCommandLine, nextDataDir } from '../helpers/node-text.ts'
 import { count, duration, table } from '../helpers/output.ts'
-import { parseCount, parseLongDuration, parseRole } from '../helpers/parse.ts'
+import { parseCount, parseRole } from '../helpers/parse.ts'
+import { parseDuration } from '../helpers/parse-time.ts'
 
 interface Options extends CommonOptions {
   readonly role?: Role
@@ -72,7 +73,7 @@ export const inviteCommand: CommandSpec = {
         parseCount(text, '--uses', 1, MAX_INVITE_USES),
       )
       .option('--expires <duration>', 'how long it is valid, such as 10m or 30d (default: 1d)', (text) =>
-        parseLongDuration(text, '--expires'),
+        parseDuration(text, '--expires', Number.POSITIVE_INFINITY),
       )
   },
   async run(run) {

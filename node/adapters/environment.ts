@@ -126,15 +126,25 @@ function isOn(env: Environment, name: string): boolean {
   throw new MeshError('BAD_INPUT', `${name}: "${text}" is neither on nor off; write 1 or 0`)
 }
 
-/** `512MiB`, `2Gi`, `1.5GB`, or a number of bytes as Kubernetes passes it → bytes. */
-export function parseBytes(text: string, flag: string, min: number): number {
-  const [, amount, prefix = ' ', binary] =
-    /^(\d+(?:\.\d+)?)(?:([KMGT])(I)?B?)?$/.exec(text.toUpperCase()) ?? []
+const MIB = 2 ** 20
+
+/**
+ * `512MiB`, `2Gi`, `1.5 GB` → bytes. `name` is that of a flag or a variable. A number alone may be meant as megabytes. So it
+ * counts only in a variable, where Kubernetes passes a limit in bytes, and only from a MiB on.
+ */
+export function parseBytes(text: string, name: string, min: number): number {
+  const [, amount, unit, prefix = ' ', binary] =
+    /^(\d+(?:\.\d+)?)(?: ?(B|([KMGT])(I)?B?))?$/.exec(text.trim().toUpperCase()) ?? []
   const bytes = Math.floor(Number(amount) * (binary ? 1024 : 1000) ** ' KMGT'.indexOf(prefix))
+  if (unit === undefined && bytes > 0 && (name.startsWith('--') || bytes < MIB))
+    throw new MeshError(
+      'BAD_INPUT',
+      `${name}: "${text}" has no unit; write ${amount}MiB, or ${amount}B for bytes`,
+    )
   if (!(bytes >= min))
     throw new MeshError(
       'BAD_INPUT',
-      `${flag}: "${text}" is not a size of at least ${min / 2 ** 20}MiB; write for example 512MiB or 2GiB`,
+      `${name}: "${text}" is not a size of at least ${min / MIB}MiB; write for example 512MiB or 2GiB`,
     )
   return bytes
 }

@@ -250,6 +250,10 @@ test('a job that has run by a clock that was a year ahead goes on when the clock
 test.each([
   [{ cron: 'nightly' }, 'is not a schedule'],
   [{ timeZone: 'Berlin' }, 'is not a schedule'],
+  [{ cron: '0 10 * * ? *' }, "as in Amazon's schedules"],
+  [{ cron: '0 10 31 6 *' }, 'would never run'],
+  [{ timeZone: 'BST' }, 'no time zone of the IANA'],
+  [{ timeZone: '' }, 'no time zone of the IANA'],
   [{ timeZone: undefined }, 'is incomplete'],
   [{ actor: 'Report' }, 'name a class in "actors"'],
   [{ method: 'mke' }, 'a public method'],

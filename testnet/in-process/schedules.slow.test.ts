@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { Schedule } from '../../node/api/schedule-types.ts'
 import { createTestMesh } from './index.ts'
@@ -124,10 +124,25 @@ test('[same-interval-keeps-time]: intervals that a method sets again keep their 
   expect([runs.length, alarms.length]).toEqual([3, 2])
 })
 
+test('a stored calendar that would be refused today goes on, also if onActivate sets it again', async () => {
+  const plan: Plan = (schedule) => schedule.cron('0 10 * * *', { timeZone: 'BST' }, 'run')
+  // An earlier release took each zone that Intl knows.
+  const lenient = vi.spyOn(Temporal.Now, 'zonedDateTimeISO').mockReturnValue(undefined as never)
+  onTestFinished(() => lenient.mockRestore())
+  const { mesh, job } = await stage(plan)
+  await job.look()
+  lenient.mockRestore()
+  await mesh.crash(mesh.hostOf(job))
+  await job.again()
+  await mesh.advance('1 day')
+  expect((await job.look()).runs).toHaveLength(1)
+})
+
 test.each<[Plan, string]>([
   [(schedule) => schedule.cron('nightly', 'run'), 'is not a schedule: write for example'],
   [(schedule) => schedule.cron('0 2 * * *', { timeZone: 'Mars' }, 'run'), '"Mars" is not a schedule'],
   [(schedule) => schedule.cron('0 2 * * *', { timezone: 'UTC' } as never, 'run'), 'The options are timeZone'],
+  [(schedule) => schedule.cron('0 2 * * *', { timeZone: 'BST' }, 'run'), 'no time zone of the IANA'],
   [(schedule) => schedule.cron('0 0 30 2 *', 'run'), 'would never run'],
 ])('a wrong calendar is refused: %#', async (plan, message) => {
   let isStarted = false

@@ -8,6 +8,8 @@ import { textOf } from '../messages/remote-error.ts'
 
 const require = createRequire(PACKAGE_ROOT)
 
+type Calendar = Exclude<Rhythm, number>
+
 export const isSameRhythm = (a: Rhythm, b: Rhythm): boolean => String(a) === String(b)
 
 /**
@@ -22,9 +24,58 @@ export function nextTime(every: Rhythm, last: number, wall: number): number | un
   try {
     return new Cron(expression, { timezone }).nextRun(new Date(Math.max(last, wall)))?.getTime()
   } catch (error) {
-    throw new MeshError(
-      'BAD_INPUT',
-      `${JSON.stringify(expression)} in ${JSON.stringify(timezone)} is not a schedule: write for example cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, this.method). ${textOf(error)}`,
-    )
+    const example = "cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, this.method)"
+    throw noSchedule(every, `write for example ${example}. ${textOf(error)}`)
   }
+}
+
+/**
+ * Throws BAD_INPUT for a calendar that {@link nextTime} would read, but perhaps not as its author means. Only for a new calendar:
+ * a stored one goes on.
+ */
+export function checkCalendar(calendar: Calendar): void {
+  const [expression, timeZone] = calendar
+  const doubt = doubtAboutFields(expression.trim().split(/\s+/)) ?? doubtAboutZone(timeZone)
+  if (doubt !== undefined) throw noSchedule(calendar, doubt)
+}
+
+/** A `?` is the mark of another dialect: Amazon's has no seconds but a year, and like Quartz it counts Sunday as 1. */
+function doubtAboutFields(fields: readonly string[]): string | undefined {
+  if (!fields.some((field) => field.includes('?'))) return undefined
+  const [second, minute, hour, , month, weekday = ''] = fields.length > 5 ? fields : ['0', ...fields]
+  if ([second, minute, hour, month].includes('?'))
+    return "of six fields, the first is the second. If the last is a year, as in Amazon's schedules, leave it out. Write * for ?, and weekdays by their names"
+  if (/(^|[,+-])\d/.test(weekday))
+    return 'schedulers that know ? differ in the numbers of the weekdays. Write their names, such as MON-FRI'
+  return undefined
+}
+
+function doubtAboutZone(timeZone: string): string | undefined {
+  const advice = "Write the place, such as 'Europe/London', or an offset, such as '+01:00'"
+  if (/^Etc\/GMT[+-]0?[1-9]/i.test(timeZone))
+    return `the sign of that zone is the opposite of its offset. ${advice}`
+  if (/^[EM]ST$/i.test(timeZone)) return `that zone has no summer time. ${advice}`
+  try {
+    // Unlike Intl, Temporal knows only IANA's names. To Intl, BST is the time of Bangladesh.
+    Temporal.Now.zonedDateTimeISO(timeZone)
+    return undefined
+  } catch {
+    return `that is no time zone of the IANA database. ${advice}`
+  }
+}
+
+const noSchedule = ([expression, timeZone]: Calendar, why: string): MeshError<'BAD_INPUT'> =>
+  new MeshError(
+    'BAD_INPUT',
+    `${JSON.stringify(expression)} in ${JSON.stringify(timeZone)} is not a schedule: ${why}`,
+  )
+
+/** The first time of a calendar after `wall`. `owner` names what has it. Throws BAD_INPUT. */
+export function firstTime(calendar: Calendar, wall: number, owner: string): number {
+  const at = nextTime(calendar, wall, wall)
+  if (at !== undefined) return at
+  throw new MeshError(
+    'BAD_INPUT',
+    `the schedule ${JSON.stringify(calendar[0])} of ${owner} would never run: check its days and months`,
+  )
 }

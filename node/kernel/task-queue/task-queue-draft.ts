@@ -38,7 +38,7 @@ import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { halfDoneWork, isBegun, seedOfAlarm } from './alarms.ts'
 import { deadLetter } from './failed-work.ts'
 import { checkId, MAX_ALARMS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
-import { isSameRhythm, nextTime } from './rhythm.ts'
+import { checkCalendar, firstTime, isSameRhythm } from './rhythm.ts'
 import { SendRoom } from './send-room.ts'
 import type { ProvidedWorkflows, SectionDraftInit } from './services.ts'
 
@@ -178,6 +178,7 @@ export class TaskQueueDraft {
     const { taskQueue, info, take, wall } = this.#init
     checkMethod(info, method, 'alarm')
     const now = wall()
+    if ('cron' in when) this.#checkUnlessStored([when.cron, when.timeZone])
     const { at, every } = timeOf(info, when, now)
     const args = storedArguments('an alarm', info.name, method, values)
     if (id !== undefined) checkId('an alarm', id)
@@ -293,6 +294,12 @@ export class TaskQueueDraft {
     return [...untouched, ...this.#alarms.values()].flatMap((alarm) => alarm ?? [])
   }
 
+  /** `onActivate` sets a stored calendar again at each start. Refusing that one would keep the actor from starting. */
+  #checkUnlessStored(calendar: readonly [string, string]): void {
+    const isStored = [...this.#init.taskQueue.alarms()].some(({ every }) => isSameRhythm(every, calendar))
+    if (!isStored) checkCalendar(calendar)
+  }
+
   #find(id: string): AlarmEntry | undefined {
     return this.#alarms.has(id) ? this.#alarms.get(id) : this.#init.taskQueue.alarm(id)
   }
@@ -368,12 +375,7 @@ const isSame = (a: AlarmCall | undefined, b: AlarmCall): a is AlarmCall =>
 function timeOf({ name }: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEntry, 'at' | 'every'> {
   if ('cron' in when) {
     const every = [when.cron, when.timeZone] as const
-    const at = nextTime(every, now, now)
-    if (at !== undefined) return { at, every }
-    throw new MeshError(
-      'BAD_INPUT',
-      `the schedule ${JSON.stringify(when.cron)} of ${name} would never run: check its days and months`,
-    )
+    return { at: firstTime(every, now, name), every }
   }
   const at = 'at' in when ? when.at : now + when.afterMs
   const every = 'afterMs' in when && when.repeats ? when.afterMs : undefined

@@ -29,7 +29,7 @@ import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import { WakeUps } from '../../kernel/task-queue/alarm-clock.ts'
 import { type EndedRun, JOBS } from '../../kernel/task-queue/failed-work.ts'
-import { nextTime } from '../../kernel/task-queue/rhythm.ts'
+import { checkCalendar, firstTime, nextTime } from '../../kernel/task-queue/rhythm.ts'
 import type { HoldAlarm } from '../../kernel/task-queue/services.ts'
 import type { TaskQueueDraft } from '../../kernel/task-queue/task-queue-draft.ts'
 import type { ActorTypes } from '../../kernel/type/known-types.ts'
@@ -233,7 +233,8 @@ export function checkJobs(jobs: Readonly<Record<string, Job>>, types: ActorTypes
         `${where} would never run, because ${job.method} does not create ${job.actor}/${id}. Give the method creates: true in ${job.actor}.options.methods, and no read: true. Or give the job the "name" of an actor that your app creates`,
       )
     makeTarget(job.actor, job.name ?? id, info, [])
-    nextTime([job.cron, job.timeZone], 0, 0)
+    checkCalendar([job.cron, job.timeZone])
+    firstTime([job.cron, job.timeZone], 0, where) // Not from now: a job for a year that is over must not stop a start.
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { AddressInfo, Server } from 'node:net'
 import { MeshError } from '../../api/errors.ts'
+import { hostPortOf } from '../host-port.ts'
 
 interface ListenAddress {
   /** What is served there. */
@@ -12,14 +13,13 @@ interface ListenAddress {
 
 /** `listen`: `host:port`, or only a port of the loopback address. Throws BAD_INPUT. */
 export function placeOf(what: string, listen: string): ListenAddress {
-  const match = /^(?:(?:\[([0-9a-f:.]+)\]|([^\s:/[\]]+)):)?(\d{1,5})$/i.exec(listen.trim())
-  const port = Number(match?.[3])
-  if (match === null || port > 65_535)
+  const place = hostPortOf(listen, '127.0.0.1')
+  if (place === undefined)
     throw new MeshError(
       'BAD_INPUT',
       `cannot serve ${what} on "${listen}": write host:port, such as 127.0.0.1:9464, or only a port`,
     )
-  return { what, host: match[1] ?? match[2] ?? '127.0.0.1', port }
+  return { what, ...place }
 }
 
 /** Resolves with the URL. Rejects with PORT_IN_USE or BAD_INPUT. */

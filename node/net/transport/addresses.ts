@@ -3,6 +3,7 @@
 import { isIPv6 } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { type PeerId, peerId } from '../../../mesh/ids.ts'
+import { hostPortOf } from '../host-port.ts'
 import { messageOf, TransportError } from './errors.ts'
 import { MAX_TEXT } from './limits.ts'
 import { addressesOf } from './names.ts'
@@ -47,12 +48,10 @@ const fromWords = (trimmed: string, text: string): string => {
 }
 
 const fromHostPort = (trimmed: string, text: string): string => {
-  const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:/\s]+)):(\d{1,5})$/.exec(trimmed)
-  if (match === null) throw bad(text, 'host and port are needed')
-  const port = Number(match[3])
-  if (port > 65_535) throw bad(text, 'a port is at most 65535')
-  if (match[1] !== undefined) return `/ip6/${match[1]}/tcp/${port}`
-  const host = match[2] as string
+  const place = hostPortOf(trimmed)
+  if (place === undefined) throw bad(text, 'host and port are needed, and a port is at most 65535')
+  const { host, port } = place
+  if (trimmed.startsWith('[')) return `/ip6/${host}/tcp/${port}`
   if (/^\d+\.\d+\.\d+\.\d+$/.test(host)) return `/ip4/${host}/tcp/${port}`
   return host === 'localhost' ? `/ip4/127.0.0.1/tcp/${port}` : `/dns/${host}/tcp/${port}`
 }

@@ -10,6 +10,7 @@ import {
   sign,
   verify,
 } from 'node:crypto'
+import { keyBytesOf } from '../../../checkpoint/key-text.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { DAMAGED, readSmallFile } from './checked-file.ts'
 import { TransportError } from './errors.ts'
@@ -21,18 +22,13 @@ export const createSecret = (): Uint8Array => new Uint8Array(randomBytes(SECRET_
 
 export const formatSecret = (secret: Uint8Array): string => Buffer.from(secret).toString('base64url')
 
-/** Accepts what `formatSecret` writes, or 64 hex digits. Throws BAD_SECRET. */
+/** Throws BAD_SECRET. */
 export const parseSecret = (text: string): Uint8Array => {
-  const trimmed = text.trim()
-  const bytes = /^[0-9a-fA-F]{64}$/.test(trimmed)
-    ? Buffer.from(trimmed, 'hex')
-    : /^[A-Za-z0-9_-]{43}$/.test(trimmed)
-      ? Buffer.from(trimmed, 'base64url')
-      : undefined
+  const bytes = keyBytesOf(text)
   if (bytes === undefined) {
     throw new TransportError(
       'BAD_SECRET',
-      'a mesh secret is 32 bytes, written as 43 base64url characters or 64 hex digits; copy it whole, or use an invite',
+      'a mesh secret is 32 bytes, written as 64 hex digits or in base64; copy it whole, or use an invite',
     )
   }
   return new Uint8Array(bytes)

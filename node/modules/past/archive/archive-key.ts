@@ -5,6 +5,7 @@
 //   empty, and the peer would begin a plain archive there.
 
 import { CIPHER_KEY_BYTES, Cipher } from '../../../../checkpoint/archive/cipher.ts'
+import { keyBytesOf } from '../../../../checkpoint/key-text.ts'
 import { isBytes } from '../../../../checkpoint/realms.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import { MeshError } from '../../../api/errors.ts'
@@ -15,18 +16,12 @@ export function keyIn(options: { readonly key?: Uint8Array | string }, where: st
   checkDefined(options, ['key'], where, 'to do without encryption')
   const { key } = options
   if (key === undefined) return undefined
-  const bytes = typeof key === 'string' ? parseKey(key.trim()) : key
+  const bytes = typeof key === 'string' ? keyBytesOf(key) : key
   if (isBytes(bytes) && bytes.length === CIPHER_KEY_BYTES) return new Cipher(bytes)
   throw new MeshError(
     'BAD_INPUT',
     `${where}.key must be ${CIPHER_KEY_BYTES} random bytes, as a Uint8Array, 64 hex digits or base64 ("openssl rand -hex 32" makes some)`,
   )
-}
-
-/** 64 hex digits, or 43 or 44 characters of base64 or base64url. Undefined for anything else. */
-function parseKey(text: string): Uint8Array | undefined {
-  if (/^[0-9a-fA-F]{64}$/.test(text)) return Buffer.from(text, 'hex')
-  return /^([A-Za-z0-9_-]{43}|[A-Za-z0-9+/]{43})=?$/.test(text) ? Buffer.from(text, 'base64') : undefined
 }
 
 /** For a peer without a key [no-plain-copy-by-accident]. Throws BAD_INPUT. */
