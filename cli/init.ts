@@ -7,8 +7,8 @@ import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'nod
 import { createServer } from 'node:net'
 import { basename, dirname, join, resolve } from 'node:path'
 import { Option } from 'commander'
+import { commandLine } from '../node/api/command-line.ts'
 import { listenAt, placeOf } from '../node/net/http/http-listening.ts'
-import { quote } from '../node/ops/observe/shell-quote.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -98,7 +98,7 @@ async function init(run: CommandRun, stop: AbortSignal): Promise<void> {
     }
   } finally {
     const commands = [
-      `cd ${quote(folder)}`,
+      commandLine('cd', [folder]),
       ...(installed ? [] : [`${manager} install`]),
       `${manager} run dev`,
     ]

@@ -149,7 +149,7 @@ test('a pipe is submitted as it comes, and a broken one goes on without counting
   await expect.poll(() => node.admin.pools.list(), SOON).toMatchObject([{ done: 1, hasAllInputs: false }])
   hasResult.resolve()
   expect(await first.exit).toBe(2)
-  expect(first.err()).toMatch(/line 3: .* submit the inputs again from the first, with --name=march/)
+  expect(first.err()).toMatch(/line 3: .* submit the inputs again from the first, with --name march/)
   expect((await mesh('submit Echo --name march', { input: '1\n20\n3\n' })).code).toBe(0)
   expect(await valuesOf('pool march --results')).toEqual([1, 20, 3])
   expect((await mesh('submit Echo --name march', { input: '4\n5\n6\n' })).code).toBe(2)

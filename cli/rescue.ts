@@ -2,6 +2,7 @@
 
 import { withNames } from '../mesh/peer-names.ts'
 import type { ActorsRescue, RegistryRescue } from '../node/api/admin.ts'
+import { commandLine } from '../node/api/command-line.ts'
 import { advised } from './helpers/advice.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -82,7 +83,7 @@ function actorsText({ boot, peer, actors, waitingFor, done, reports }: ActorsRes
     `${count(actors.length, 'shard')} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
     'Each would continue from its last record on a replica that is here. Later calls are lost, acknowledged or not.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
-    `Nothing was done. To proceed: mesh rescue ${boot} --accept-loss`,
+    `Nothing was done. To proceed: ${commandLine('mesh rescue', [withNames(boot, nameOf)], { '--accept-loss': true })}`,
   ]
     .map((line) => wrap(withNames(line, nameOf)))
     .join('')

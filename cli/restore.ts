@@ -3,8 +3,8 @@
 import { statSync } from 'node:fs'
 import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/admin.ts'
+import { commandLine } from '../node/api/command-line.ts'
 import { restoreMesh } from '../node/on-demand.ts'
-import { quote } from '../node/ops/observe/shell-quote.ts'
 import {
   gapText,
   iso,
@@ -84,8 +84,8 @@ async function restore(run: CommandRun): Promise<undefined> {
 
 function restoredText(restored: RestoreOutcome, address: string, options: Options): string {
   const { dataDir, keyFile, takeOver } = options
-  const start = `mesh node --data-dir ${quote(dataDir)}`
-  const key = keyFile === undefined ? '' : ` --archive-key-file ${quote(keyFile)}`
+  const archive = takeOver ? { '--archive': address, '--archive-key-file': keyFile } : {}
+  const start = commandLine('mesh node', [], { '--data-dir': dataDir, ...archive })
   const isFile = statSync(address, { throwIfNoEntry: false })?.isFile()
   const ofArchive = takeOver
     ? 'With that --archive on all hosts, it goes on in the same archive, in a timeline of its own.'
@@ -95,7 +95,7 @@ function restoredText(restored: RestoreOutcome, address: string, options: Option
     earlierText(restored, options.at),
     lacksLine(restored.lacks),
     ...(restored.warnings ?? []).map((warning) => wrap(`Warning: ${warning}.`)),
-    `Start its first peer with\n  ${start} --actors <module>${takeOver ? ` --archive ${quote(address)}${key}` : ''}\n`,
+    `Start its first peer with\n  ${start} --actors <module>\n`,
     'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
     'It is paused: no alarm, job, workflow, stored send or half-done call runs until "mesh resume".\n',
     isFile ? '' : wrap(ofArchive),

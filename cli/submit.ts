@@ -6,10 +6,10 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { reasonOf } from '../checkpoint/store/errors.ts'
+import { commandLine } from '../node/api/command-line.ts'
 import type { PoolProgress } from '../node/api/pools.ts'
 import { fromTagged } from '../node/ops/control/tagged.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
-import { quote } from '../node/ops/observe/shell-quote.ts'
 import { stepsText } from './helpers/advice.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError, viewError } from './helpers/errors.ts'
@@ -85,7 +85,7 @@ The command ends once the mesh has stored all inputs. If they are more than a jo
 }
 
 const adviceToGoOn = (name: string): string =>
-  `To give it the rest, submit the inputs again from the first, with --name=${quote(name)}`
+  `To give it the rest, submit the inputs again from the first, ${commandLine('with', [], { '--name': name })}`
 
 async function feed(
   run: CommandRun,

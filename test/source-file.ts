@@ -9,11 +9,14 @@ export interface SourceFile {
   readonly imports: readonly string[]
   /** Its identifiers, its chains of members such as `Math.random`, and the keywords `async` and `await`. */
   readonly names: ReadonlySet<string>
+  /** Its texts that a value follows directly: in a template, or by `+`. */
+  readonly beforeValues: readonly string[]
 }
 
 export function parseSource(path: string, text: string): SourceFile {
   const imports: string[] = []
   const names = new Set<string>()
+  const beforeValues: string[] = []
   const addImport = (source: ESTree.Node | null | undefined): void => {
     if (source?.type === 'Literal' && typeof source.value === 'string') imports.push(source.value)
   }
@@ -32,12 +35,18 @@ export function parseSource(path: string, text: string): SourceFile {
     },
     Identifier: ({ name }) => void names.add(name),
     MemberExpression: (member) => void names.add(chainOf(member)),
+    TemplateLiteral: ({ quasis }) =>
+      void beforeValues.push(...quasis.slice(0, -1).map(({ value }) => value.raw)),
+    BinaryExpression: ({ operator, left }) => {
+      if (operator === '+' && left.type === 'Literal' && typeof left.value === 'string')
+        beforeValues.push(left.value)
+    },
     AwaitExpression: () => void names.add('await'),
     ArrowFunctionExpression: addAsync,
     FunctionDeclaration: addAsync,
     FunctionExpression: addAsync,
   }).visit(parseSync(path, text).program)
-  return { path, imports, names }
+  return { path, imports, names, beforeValues }
 }
 
 /** Such as `import.meta.url`. Any part that is not a plain name is a question mark. */

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { parseSource, type SourceFile } from './source-file.ts'
 import {
   checkAdapters,
+  checkAdvisedCommands,
   checkAll,
   checkBannedNames,
   checkConfinement,
@@ -115,6 +116,8 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
   ['a timer', checkPurity, [at('mesh/x.ts', 'setTimeout(f, 10)')]],
   ['the clock', checkPurity, [at('mesh/x.ts', 'const now = Date.now()')]],
   ['the clock in a template', checkPurity, [at('mesh/x.ts', 'const t = `at $' + '{Date.now()}`')]],
+  ['a name in a command', checkAdvisedCommands, [at('node/x.ts', 'f(`Run "mesh explain $' + '{key}"`)')]],
+  ['one that is added', checkAdvisedCommands, [at('cli/x.ts', "f('Try: mesh node --data-dir ' + dir)")]],
   ['chance', checkPurity, [at('mesh/x.ts', 'const x = Math.random()')]],
   [
     'gossipsub twice',

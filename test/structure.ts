@@ -290,6 +290,21 @@ export function checkBannedNames(files: readonly SourceFile[]): Violation[] {
     )
 }
 
+/** A text that ends within a command: after a quote, a colon or at its start come the program, and words without punctuation. */
+const OPEN_COMMAND =
+  /(?:^|["`]|: |\\n *)(?:(?:npx actor-)?mesh(?! version)|sudo|chmod|chown|cd|rm|mv)(?: [\w<>./=-]*[\w<>/=-])*[ /=]$/
+
+/** A value in an advised command may be a user's text. */
+export function checkAdvisedCommands(files: readonly SourceFile[]): Violation[] {
+  return files
+    .filter(({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && !isTest(path))
+    .flatMap(({ path, beforeValues }) =>
+      beforeValues
+        .filter((text) => OPEN_COMMAND.test(text))
+        .map((text) => ({ rule: 'advised command', path, detail: `${text}…: use commandLine` })),
+    )
+}
+
 export function checkConfinement(files: readonly SourceFile[]): Violation[] {
   return CONFINED.flatMap(({ packages, files: limit }) => {
     const importers = files.filter(
@@ -316,6 +331,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkFileCycles(files),
   ...checkPurity(files),
   ...checkBannedNames(files),
+  ...checkAdvisedCommands(files),
   ...checkConfinement(files),
 ]
 

@@ -1,5 +1,6 @@
 // `mesh actors create`: creates an actor before its first call.
 
+import { commandLine } from '../../node/api/command-line.ts'
 import { advised } from '../helpers/advice.ts'
 import { argument, type CommandSpec } from '../helpers/command.ts'
 import { UsageError } from '../helpers/errors.ts'
@@ -19,7 +20,7 @@ export const createCommand: CommandSpec = {
     // Other tools make a project with this word.
     if (/^\.{0,2}\/|^[^/]*$/.test(actor))
       throw new UsageError(
-        `"${actor}" is not an actor; write <type>/<name>. To make a new app, run "mesh init ${actor}"`,
+        `"${actor}" is not an actor; write <type>/<name>. To make a new app, run "${commandLine('mesh init', [actor])}"`,
       )
     const { type, name } = parseActor(actor)
     const words = Array.isArray(run.args[1]) ? (run.args[1] as readonly string[]) : []

@@ -1,6 +1,7 @@
 // `mesh actors find`: lists or counts the rows of an index.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { commandLine } from '../../node/api/command-line.ts'
 import type { IndexStatus } from '../../node/api/indexes.ts'
 import type { AnswerOf } from '../../node/ops/control/routes.ts'
 import { ControlError } from '../../node/ops/control/wire.ts'
@@ -90,7 +91,7 @@ async function untilReady(
 function caveats(type: string, { failed, failures: [first] = [], outdated }: IndexStatus): string {
   const notes = [
     failed &&
-      `the index fails for ${count(failed, 'actor')}, whose rows are old or missing. "mesh actors migrate ${type}" has the list${first ? `. ${type}/${first.name}: ${first.why}` : ''}`,
+      `the index fails for ${count(failed, 'actor')}, whose rows are old or missing. "${commandLine('mesh actors migrate', [type])}" has the list${first ? `. ${type}/${first.name}: ${first.why}` : ''}`,
     outdated && `${count(outdated, 'actor still has', 'actors still have')} the rows of another version`,
   ]
   return notes.map((note) => (note ? wrap(`note: ${note}`, '  ', '') : '')).join('')

@@ -46,7 +46,8 @@ export const migrateCommand: CommandSpec = {
     const { dataDir, to } = run.options<Options>()
     const control = run.services.control(dataDir)
     if (type === undefined) {
-      if (to !== undefined) throw new UsageError(`--to needs a type: "mesh actors migrate <type> --to ${to}"`)
+      if (to !== undefined)
+        throw new UsageError('--to needs a type, as in "mesh actors migrate Order --to 2"')
       const all = await control.send('GET /v1/migrations')
       run.print(all, () => overview(all))
       return undefined

@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
+import { commandLine } from '../../node/api/command-line.ts'
 import type { Counted, RestoredActors } from '../../node/api/restoring.ts'
 import type { RequestOf } from '../../node/ops/control/routes.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
@@ -84,7 +85,9 @@ export const restoreCommand: CommandSpec = {
         '--record is for one actor, <type>/<name>, and goes with neither --at nor --source',
       )
     if (at === undefined && source === undefined && record === undefined)
-      throw new UsageError(`say where to go back to, for example "mesh actors restore ${actors} --at 15m"`)
+      throw new UsageError(
+        `say where to go back to, for example "${commandLine('mesh actors restore', [actors], { '--at': '15m' })}"`,
+      )
     return restore(run, {
       ...asked,
       ...(actors.includes('/') ? parseActor(actors) : { type: actors }),

@@ -1,5 +1,6 @@
 // The report of `mesh check` for people.
 
+import { commandLine } from '../../node/api/command-line.ts'
 import type { CheckReport, IndexForecast, ReleaseFinding } from '../../node/modules/release-check/index.ts'
 import { wrap } from './output.ts'
 
@@ -19,7 +20,7 @@ const WORDS: Readonly<
   declaration: () => ['no peer would start with it'],
   class: ({ count, subject }) => [
     `the release has no class for ${counted(count, 'actor')}`,
-    `Give a renamed class its old name: actors: { ${subject}: NewClass }. If other peers have the class, name the types of this module with --type. Otherwise keep the class, or remove it on purpose and run "mesh actors delete --all ${subject}".`,
+    `Give a renamed class its old name: actors: { ${subject}: NewClass }. If other peers have the class, name the types of this module with --type. Otherwise keep the class, or remove it on purpose and run "${commandLine('mesh actors delete --all', [subject])}".`,
   ],
   state: ({ count }) => [`${counted(count, 'state')} would fail`, REPAIR],
   index: ({ count }) => [`the function fails for ${counted(count, 'actor')}`, REPAIR],

@@ -6,9 +6,9 @@ import { actorsIn } from '../../mesh/registry/reports.ts'
 import { HOSTS, isAmong } from '../../mesh/registry/roles.ts'
 import type { MemberStatus } from '../../node/api/admin.ts'
 import type { ArchiveOptions } from '../../node/api/archive.ts'
+import { commandLine } from '../../node/api/command-line.ts'
 import type { ActorRecovered, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { isResolved } from '../../node/ops/observe/lasting-warnings.ts'
-import { quote } from '../../node/ops/observe/shell-quote.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { count, facts, shortAddress } from './output.ts'
 
@@ -28,8 +28,8 @@ const invocation = (env: EnvVariables): string => (env['npm_command'] === undefi
  * other only through this one, and the mesh would stop with it.
  */
 export function inviteCommandLine(invite: string, actors?: string, dataDir?: string): string {
-  const where = dataDir === undefined ? LISTEN_FOR_ALL : `--data-dir ${quote(dataDir)}`
-  const command = `${THROUGH_NPX} node ${where}${actors ? ` --actors ${quote(actors)}` : ''}`
+  const words = dataDir === undefined ? `${THROUGH_NPX} node ${LISTEN_FOR_ALL}` : `${THROUGH_NPX} node`
+  const command = commandLine(words, [], { '--data-dir': dataDir, '--actors': actors || undefined })
   // Each shell of Windows sets a variable in another way, and only administrators see the arguments of others there.
   return process.platform === 'win32' ? `${command} --invite ${invite}` : `MESH_INVITE=${invite} ${command}`
 }
@@ -92,7 +92,7 @@ export function startText({ node, types, env, isVerbose, archive }: StartText): 
   const add =
     role !== 'admin'
       ? `To add a peer, run "${invocation(env)} members invite" on an admin, such as the first peer.\n`
-      : `To add a peer, run "${invocation(env)} members invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
+      : `To add a peer, run "${commandLine(`${invocation(env)} members invite`, [], { '--data-dir': node.dataDir })}": it prints the command.\n`
   const reach = next
     ? `This peer listens on this machine only. For peers elsewhere, start it with ${LISTEN_FOR_ALL}.\n`
     : ''

@@ -1,6 +1,7 @@
 // Formats text for people: aligned columns, short IDs, durations.
 
 import type { ResourceStatus } from '../../node/api/admin.ts'
+import { ADVISED } from '../../node/api/command-line.ts'
 import type { CopyStatus } from '../../node/api/status.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 
@@ -48,18 +49,20 @@ export function table<Row>(
   return `${lineOf(0)}${rows.map((row, index) => `${lineOf(index + 1)}${noteOf(row)}`).join('')}`
 }
 
-/** Wraps a text. Each line begins with `indent`, the first one with `first`. */
+/** Wraps a text, but no command in it. Each line begins with `indent`, the first one with `first`. */
 export function wrap(text: string, indent = '', first = indent): string {
   const lines: string[] = []
   let line = first
-  for (const word of printable(text).split(' ')) {
+  // No printable text has a NUL, so that keeps the words of a command together.
+  const glued = printable(text).replace(ADVISED, (command) => command.replaceAll(' ', '\0'))
+  for (const word of glued.split(' ')) {
     const isBegun = line !== first && line !== indent
     if (isBegun && line.length + 1 + word.length > WIDTH) {
       lines.push(line)
       line = indent + word
     } else line += isBegun ? ` ${word}` : word
   }
-  return [...lines, line].map((each) => `${each}\n`).join('')
+  return [...lines, line].map((each) => `${each.replaceAll('\0', ' ')}\n`).join('')
 }
 
 /** Two columns of name and value, names aligned. */

@@ -3,8 +3,8 @@
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
+import { commandLine } from '../../node/api/command-line.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
-import { quote } from '../../node/ops/observe/shell-quote.ts'
 import { BackgroundTestnet, upInBackground } from '../../testnet/background/client.ts'
 import type { BackgroundPeer, BackgroundStatus } from '../../testnet/background/wire.ts'
 import { DEMO_ACTORS } from '../../testnet/testnet.ts'
@@ -76,7 +76,8 @@ export const upCommand: CommandSpec = {
       })
       run.print(
         status,
-        () => `${textOf(status)}\nTry: mesh status --data-dir ${quote(status.peers[0]!.dataDir)}\n`,
+        () =>
+          `${textOf(status)}\nTry: ${commandLine('mesh status', [], { '--data-dir': status.peers[0]!.dataDir })}\n`,
       )
     } catch (error) {
       throw withoutDump(error)

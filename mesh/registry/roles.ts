@@ -31,7 +31,7 @@ export function whyNotAllowed(what: string, roles: Roles, name: string, role: Ro
     return `${what} is for members, and the mesh does not list ${name}. Start it with a new invite`
   const needed = roles.filter((each, at) => at === 0 || each !== 'admin').join('" or "')
   const advised = roles.find((each) => isPromotion(role, each))
-  return `${what} needs the role "${needed}", and ${name} has the role "${role}". Use another peer ("mesh members" shows the roles), or, if you trust ${name} that far, run "mesh members set-role ${name} ${advised}" on an admin`
+  return `${what} needs the role "${needed}", and ${name} has the role "${role}". Use another peer ("mesh members" shows the roles), or, if you trust ${name} that far, give it the role "${advised}" with "mesh members set-role" on an admin`
 }
 
 interface RoleOffer {

@@ -52,7 +52,7 @@ export function whyClassesConflict(
 ): string | undefined {
   for (const [type, { layout }] of Object.entries(capabilities))
     if (layout !== 'hashed' && shardsOfType(state, type).some(({ key }) => isHashed(key)))
-      return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources needs another actorName. If you need none of these actors, or all are deleted: start all hosts without the class, run "mesh actors delete --all ${type}" or node.admin.actors.deleteAll, and then add the new class`
+      return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources needs another actorName. If you need none of these actors, or all are deleted: start all hosts without the class, run "mesh actors delete --all" for that type, or node.admin.actors.deleteAll, and then add the new class`
   return undefined
 }
 

@@ -1,6 +1,7 @@
 // Reads the files that flags and environment variables name: secrets, invites and keys.
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
+import { commandLine } from '../api/command-line.ts'
 import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import { markPrivate } from '../web/http/private-files.ts'
@@ -19,7 +20,8 @@ export function readSecret(flag: string, file: string, log: Logger): string {
   return secret
 }
 
-const exposed = (file: string): string => `others on this machine can read ${file}: run "chmod 600 ${file}"`
+const exposed = (file: string): string =>
+  `others on this machine can read ${file}: run "${commandLine('chmod 600', [file])}"`
 
 /** Kubernetes and systemd provide files that belong to root, and that the service reads through the group's bits. */
 function isPrivate(file: string): boolean {

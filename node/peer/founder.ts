@@ -21,6 +21,7 @@ import { BadObject } from '../../checkpoint/archive/parts.ts'
 import { idOf, type Timeline, Timelines } from '../../checkpoint/archive/timelines.ts'
 import type { FoundingStage } from '../../mesh/founding.ts'
 import { lacksText, type Progress } from '../api/archive.ts'
+import { commandLine } from '../api/command-line.ts'
 import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
@@ -28,7 +29,6 @@ import type { MeshDriver } from '../driver/driver.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../modules/past/archive/archive-reader.ts'
 import type { Archiver } from '../modules/past/archive/archiver.ts'
 import { asFounder, type FounderLease, LEASE_MS, RESTING_LEASE_MS } from '../modules/past/archive/lease.ts'
-import { quote } from '../ops/observe/shell-quote.ts'
 import { realClock, until } from '../ports/real-world.ts'
 import type { CheckedArchive } from './archive-option.ts'
 import type { DataDirectory } from './directory/data-directory.ts'
@@ -225,7 +225,8 @@ async function restore(
 
 function filledArchive({ url, cipher }: CheckedArchive, { directory }: FounderParts): MeshError {
   const key = cipher === undefined ? '' : ' --key-file <file>'
-  const command = `mesh restore ${quote(url)} --take-over --data-dir ${quote(directory.path)}${key}`
+  const command =
+    commandLine('mesh restore', [url], { '--take-over': true, '--data-dir': directory.path }) + key
   return new MeshError(
     'DATA_DIR_EMPTY',
     `${directory.path} has no mesh, but the archive ${url} has one, so this peer refuses to bootstrap an empty one. If that mesh still runs, join it. If it is gone, run "${command}" and start again, or start with --archive-restore (restore: true, MESH_ARCHIVE_RESTORE=1). To start from scratch on purpose, give the archive another address`,

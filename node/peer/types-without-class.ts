@@ -3,6 +3,7 @@
 import { type PeerId, typeOfActor } from '../../mesh/ids.ts'
 import { livingIn } from '../../mesh/registry/shard-table.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
+import { commandLine } from '../api/command-line.ts'
 import { isReserved } from '../kernel/type/reserved.ts'
 
 /** A text about them, or undefined if there are none. `own`: the types of this peer. Peers that are away count as well. */
@@ -25,5 +26,5 @@ export function typesWithoutClass(
     fresh.length === 0
       ? 'start a peer that has the class'
       : `if ${fresh.join(' or ')} is that class under a new name, give it the old one: createNode({ actors: { ${first[0]}: ${fresh[0]} } })`
-  return `no peer has the class of some actors any more: ${said}. Their states are kept until a peer has it; ${renamed}. "mesh actors delete --all ${first[0]}" or node.admin.actors.deleteAll discards them`
+  return `no peer has the class of some actors any more: ${said}. Their states are kept until a peer has it; ${renamed}. "${commandLine('mesh actors delete --all', [first[0]])}" or node.admin.actors.deleteAll discards them`
 }

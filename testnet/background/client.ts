@@ -3,6 +3,7 @@
 import { fork } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { commandLine } from '../../node/api/command-line.ts'
 import { entryUrl } from '../../node/entries.ts'
 import type { AnswerFrom, SentTo } from '../../node/ops/control/serve.ts'
 import { ControlSocket } from '../../node/ops/control/socket.ts'
@@ -79,7 +80,7 @@ async function refuseTaken(dir: string): Promise<void> {
         `a testnet is up in ${dir} already: see it with "mesh testnet ls", end it with "mesh testnet down"`,
       )
     refuse(
-      `${dir} has what is left of a testnet that was killed: remove it with "mesh testnet down --dir ${dir}"`,
+      `${dir} has what is left of a testnet that was killed: remove it with "${commandLine('mesh testnet down', [], { '--dir': dir })}"`,
     )
   }
   const strangers = strangersIn(dir)

@@ -127,7 +127,7 @@ describe('lifecycle', () => {
     )) as MeshError<'CALL_TIMEOUT'>
     expect(error).toMatchObject({ name: 'MeshError', code: 'CALL_TIMEOUT' })
     expect(error.executed).toBe('unknown')
-    expect(error.message).toContain('`mesh explain Slow/x` or node.admin.actors.explain says which')
+    expect(error.message).toContain('"mesh explain Slow/x" or node.admin.actors.explain says which')
   })
 
   test('a restored actor whose constructor fails here waits, and does not end', async () => {

@@ -7,6 +7,7 @@ import { isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import { hostsOf } from '../../../mesh/registry/shards.ts'
 import type { CreateOptions } from '../../api/actor-options.ts'
 import type { CallOptions } from '../../api/call-options.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import type { ImportedActor, ImportOptions } from '../../api/inspection.ts'
 import { checkOptions, FLAG } from '../../api/option-names.ts'
@@ -86,7 +87,7 @@ export class Lifecycle {
         if (shard.segments.length > 0 && !force)
           throw new MeshError(
             'MESH_UNAVAILABLE',
-            `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "mesh actors delete --force ${key}" or { force: true }`,
+            `${key} has no host that could deliver its last sends and write its tombstone. Start one, or give up those sends and the answers for repeats: "${commandLine('mesh actors delete --force', [key])}" or { force: true }`,
             { executed: 'no' },
           )
         await currentScope()?.besideTrail(`the deletion of ${key}`, true) // No call drops the shard, so no trail has that write.
@@ -100,7 +101,7 @@ export class Lifecycle {
       if (hostsOf(registryOf(mesh), target.type).length === 0)
         throw new MeshError(
           'BAD_INPUT',
-          `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "mesh actors delete --all ${target.type}" or node.admin.actors.deleteAll`,
+          `no host has the class of ${key}. Start one that has it, or delete all actors of the type with "${commandLine('mesh actors delete --all', [target.type])}" or node.admin.actors.deleteAll`,
         )
     }
     const call = (): Promise<unknown> =>

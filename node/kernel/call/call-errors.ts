@@ -2,6 +2,7 @@
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { ActorError, CodedError, type Executed, hasCode, isLimitCode, MeshError } from '../../api/errors.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { isA } from '../messages/thrown.ts'
@@ -16,7 +17,7 @@ export function timedOut(
 ): MeshError<'CALL_TIMEOUT'> {
   const more = isForAnother
     ? 'it was made by another call, which timed out. Give that call a longer timeout'
-    : `a method may hang, or peers with replicas of the actor may be lost. \`mesh explain ${key}\` or node.admin.actors.explain says which. If the call only needs more time, use ref.with({ timeoutMs }). Without that, a caller waits as long as the method runs in a worker (isolation: 'worker'), or makes checkpoints`
+    : `a method may hang, or peers with replicas of the actor may be lost. "${commandLine('mesh explain', [key])}" or node.admin.actors.explain says which. If the call only needs more time, use ref.with({ timeoutMs }). Without that, a caller waits as long as the method runs in a worker (isolation: 'worker'), or makes checkpoints`
   const message = `${key}.${method} did not answer within ${Math.round(timeoutMs)} ms. It is aborted, but may have taken effect: ${more}`
   return new MeshError('CALL_TIMEOUT', message, { executed })
 }
@@ -106,7 +107,7 @@ export const killedForGood = (key: ActorKey): MeshError<'ACTOR_DIED'> =>
 export const wasStopped = (key: ActorKey): MeshError<'ACTOR_DIED'> =>
   new MeshError(
     'ACTOR_DIED',
-    `${key} was stopped. It will not come back by itself. Create it again to start afresh: "mesh actors create ${key}" or node.createActor`,
+    `${key} was stopped. It will not come back by itself. Create it again to start afresh: "${commandLine('mesh actors create', [key])}" or node.createActor`,
     { executed: 'unknown' },
   )
 

@@ -10,6 +10,7 @@
 
 import type { SendEntry, TaskQueue } from '../../../checkpoint/records/task-queue.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { MeshError } from '../../api/errors.ts'
 import { isModest, Tally } from '../../limits/shares.ts'
 import { isAppOutbox } from '../type/reserved.ts'
@@ -110,7 +111,7 @@ export class SendRoom {
     const sender = isAppOutbox(this.#actor) ? 'An outbox of the app' : this.#actor
     return new MeshError(
       'TASK_QUEUE_FULL',
-      `there is no room for a send of ${size} bytes to ${target}. ${sender} has ${all.count} undelivered sends of ${all.bytes} bytes, and ${own.count} with ${own.bytes} bytes are for that actor. Send less at a time, or call and await the answers. If the sends are stuck, "mesh explain ${target}" says why. Failed sends count until the dead letters have room for them, so retry or drop those: see "mesh dead-letters"`,
+      `there is no room for a send of ${size} bytes to ${target}. ${sender} has ${all.count} undelivered sends of ${all.bytes} bytes, and ${own.count} with ${own.bytes} bytes are for that actor. Send less at a time, or call and await the answers. If the sends are stuck, "${commandLine('mesh explain', [target])}" says why. Failed sends count until the dead letters have room for them, so retry or drop those: see "mesh dead-letters"`,
       { executed: 'no' },
     )
   }

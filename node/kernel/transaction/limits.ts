@@ -1,6 +1,7 @@
 // The limits of a transaction, and its errors. Others wait for its locks, so a transaction has to be short and small.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { TransactionAttempt } from '../messages/transaction-frames.ts'
 
@@ -60,7 +61,7 @@ export const hostIsFull = (actor: ActorKey): Error =>
 export const notInTime = (obstacle: ActorKey | undefined): Error =>
   new MeshError(
     'CALL_TIMEOUT',
-    `the transaction did not commit in time, so nothing was changed${obstacle ? `. It last waited for ${obstacle}: "mesh explain ${obstacle}" says why` : ''}. Try it again`,
+    `the transaction did not commit in time, so nothing was changed${obstacle ? `. It last waited for ${obstacle}: "${commandLine('mesh explain', [obstacle])}" says why` : ''}. Try it again`,
     { executed: 'no' },
   )
 

@@ -16,6 +16,7 @@ import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type BootId, nameOfActor } from '../../../mesh/ids.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
+import { commandLine } from '../../api/command-line.ts'
 import type { Job, JobStatus } from '../../api/definition.ts'
 import { MeshError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
@@ -124,7 +125,7 @@ export const jobLogOn = (clock: Clock, isOver: (host: BootId) => boolean): Actor
       if (open !== undefined)
         throw new MeshError(
           'BAD_INPUT',
-          `the run of ${id} from ${new Date(open.running.at).toISOString()} is still under way. "mesh explain ${job.actor}/${job.name ?? id}" says whether its actor answers`,
+          `the run of ${id} from ${new Date(open.running.at).toISOString()} is still under way. "${commandLine('mesh explain', [`${job.actor}/${job.name ?? id}`])}" says whether its actor answers`,
         )
       const seed = { id: hashOf(`job ${this.context.idempotencyKey}`), at: Math.floor(clock.wall()) }
       this.#begin(id, { job, seed, isRequested: true })

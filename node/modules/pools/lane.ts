@@ -13,6 +13,7 @@ import { isBytes } from '../../../checkpoint/realms.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
 import { type ActorCaller, type ActorKey, actorKey } from '../../../mesh/ids.ts'
+import { commandLine } from '../../api/command-line.ts'
 import type { Culprits } from '../../kernel/activation/poison/culprits.ts'
 import type { HostServices } from '../../kernel/activation/shared/services.ts'
 import type { OutgoingCallInit } from '../../kernel/call/call-init.ts'
@@ -279,7 +280,7 @@ export class Lane {
   }
 
   #quarantined(): StoredError {
-    const message = `this input has ended its worker or its peer. Look for process.exit, an endless loop, a full heap or a crash of native code. With the option isolation, these end no peer. A retry can run after a pause, or after "mesh actors restart ${this.key}"`
+    const message = `this input has ended its worker or its peer. Look for process.exit, an endless loop, a full heap or a crash of native code. With the option isolation, these end no peer. A retry can run after a pause, or after "${commandLine('mesh actors restart', [this.key])}"`
     return { name: 'MeshError', message, code: 'QUARANTINED', stack: '' }
   }
 

@@ -1,6 +1,7 @@
 // Adds up what a release has made of each actor. It keeps counts, a few examples and digests, but never a state.
 
 import { type ActorKey, compareIds, typeOfActor } from '../../../mesh/ids.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { rankOf } from '../queries/rows/indexes.ts'
 import type { Outline, RowDigests } from './rows.ts'
 
@@ -74,7 +75,7 @@ export interface CheckReport {
 export const unendedMigration = (type: string, version: number): ReleaseProblem => ({
   kind: 'migration',
   subject: type,
-  why: `its migration to the present shape of version ${version} has not ended, so migrate would meet states that lack fields. Wait for its end with "mesh actors migrate ${type}", and then check again, or make a new backup`,
+  why: `its migration to the present shape of version ${version} has not ended, so migrate would meet states that lack fields. Wait for its end with "${commandLine('mesh actors migrate', [type])}", and then check again, or make a new backup`,
 })
 
 interface IndexTally {

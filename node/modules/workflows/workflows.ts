@@ -3,6 +3,7 @@
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
 import type { ActorClass } from '../../api/actor.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkHost } from '../../driver/rights.ts'
@@ -113,7 +114,7 @@ export class WorkflowsModule implements Module {
     if (!(await client.call(target, TERMINATE, [id], {}, 'system')))
       throw new MeshError(
         'BAD_INPUT',
-        `${target.key} has no workflow "${id}". "mesh explain ${target.key}" shows those that have not ended`,
+        `${target.key} has no workflow "${id}". "${commandLine('mesh explain', [target.key])}" shows those that have not ended`,
       )
   }
 }

@@ -5,6 +5,7 @@ import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasSecret, roleIn, runningAs } from '../../../mesh/registry/access.ts'
 import { ADMINS, ROLES, type Role, whyNotAllowed } from '../../../mesh/registry/roles.ts'
 import type { Command } from '../../../mesh/registry/types.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { PeerRef } from '../../api/status.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
@@ -45,7 +46,7 @@ export async function checkAdmin(driver: MeshDriver, what: string): Promise<void
   const remedy =
     runningAs(driver.registry!, 'admin').length > 0
       ? ''
-      : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "mesh members set-role ${name} admin" on most of the hosts`
+      : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "${commandLine('mesh members set-role', [name, 'admin'])}" on most of the hosts`
   throw new MeshError('ROLE_TOO_LOW', whyNotAllowed(what, ADMINS, name, role) + remedy)
 }
 

@@ -1,6 +1,7 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import type { ExportEnd } from '../../modules/queries/feed/export.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
@@ -57,7 +58,7 @@ export class ControlClient {
     this.#onSlow = onSlow
     this.#socket = new ControlSocket(dataDir, {
       what: `the node in ${dataDir}`,
-      notRunning: `no node is running in ${dataDir}: start one with "mesh node --data-dir ${dataDir}", or name another with --data-dir`,
+      notRunning: `no node is running in ${dataDir}: start one with "${commandLine('mesh node', [], { '--data-dir': dataDir })}", or name another with --data-dir`,
     })
   }
 

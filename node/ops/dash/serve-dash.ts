@@ -14,6 +14,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { commandLine } from '../../api/command-line.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { outlastBalancers } from '../../net/http/idle-connections.ts'
@@ -100,7 +101,7 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
   const token = randomBytes(24).toString('base64url')
   const node = new ControlSocket(dataDir, {
     what: `the node in ${dataDir}`,
-    notRunning: `no node is running in ${dataDir}. Start it with "mesh node --data-dir ${dataDir}"`,
+    notRunning: `no node is running in ${dataDir}. Start it with "${commandLine('mesh node', [], { '--data-dir': dataDir })}"`,
   })
   const server = createServer(
     inTurns((request, response) => {

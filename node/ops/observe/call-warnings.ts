@@ -2,6 +2,7 @@
 // are not ready, and calls that wait for replicas.
 
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { commandLine } from '../../api/command-line.ts'
 import type { Activity } from '../../kernel/activation/calls/activity.ts'
 import type { TransactionLock } from '../../kernel/activation/calls/call.ts'
 import { isReserved } from '../../kernel/type/reserved.ts'
@@ -89,7 +90,7 @@ export class CallWarnings {
     const others = waiting === 0 ? '' : `, and ${calls(waiting)} for it`
     const help =
       awaits === undefined
-        ? `If it hangs, "mesh actors restart --force ${actor}" ends it: the actor resumes from its last change`
+        ? `If it hangs, "${commandLine('mesh actors restart --force', [actor])}" ends it: the actor resumes from its last change`
         : `It waits for an answer of ${awaits}`
     return {
       key: `long ${method}`,
@@ -127,7 +128,7 @@ const locked = (actor: ActorKey, lock: TransactionLock, forMs: number): RankedWa
   key: `lock ${typeOfActor(actor)}`,
   code: 'LONG_CALL',
   badness: forMs,
-  text: `${lockedBy(actor, lock, forMs)}. "mesh explain ${actor}" says more`,
+  text: `${lockedBy(actor, lock, forMs)}. "${commandLine('mesh explain', [actor])}" says more`,
   over: `no ${typeOfActor(actor)} actor on this peer has been locked for long`,
 })
 

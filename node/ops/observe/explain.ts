@@ -3,6 +3,7 @@
 import type { PeerId } from '../../../mesh/ids.ts'
 import { majority } from '../../../mesh/quorum.ts'
 import type { Report } from '../../../mesh/registry/types.ts'
+import { commandLine } from '../../api/command-line.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
 import type { ActorExplained, CallsNow, TransferNow } from '../../api/inspection.ts'
 import type { MethodMetrics } from '../../api/metrics.ts'
@@ -11,7 +12,6 @@ import { START_MOST_MS } from '../../kernel/activation/life/activator.ts'
 import { STALLED_TRANSFER_MS } from '../../kernel/storage/write/journal-writer.ts'
 import { roughly } from './lasting-warnings.ts'
 import type { PlacedActor } from './placed-actor.ts'
-import { quote } from './shell-quote.ts'
 import type { MissingBytes } from './transfer-view.ts'
 
 /** One actor, as its host and this peer's registry show it. */
@@ -127,7 +127,7 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
     case 'stopped':
       return no(
         `${key} was stopped, and answers no calls.`,
-        `"mesh actors create ${key}" makes a new actor of this name.`,
+        `"${commandLine('mesh actors create', [key])}" makes a new actor of this name.`,
       )
     case 'moving':
       return no(`${key} is moving to another peer, and answers again when it is there.`)
@@ -135,7 +135,7 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
       if (notice?.status === 'halted')
         return no(
           `${key} answers no calls: ${ended(cause)}`,
-          `Correct the cause first. Then run "mesh actors restart ${key}".`,
+          `Correct the cause first. Then run "${commandLine('mesh actors restart', [key])}".`,
         )
       if (entry.owner === null)
         return no(
@@ -147,7 +147,7 @@ function answering(seen: SeenActor, { isLive }: ActorEvidence): Answering {
       if (notice?.status === 'unfit')
         return no(
           `${key} has a state that cannot be converted: ${ended(cause)}`,
-          `"mesh actors migrate ${status.type}" lists all such actors. They do not block other actors.`,
+          `"${commandLine('mesh actors migrate', [status.type])}" lists all such actors. They do not block other actors.`,
         )
       if (notice === undefined) return no(`${key} answers no calls: ${ended(cause)}`)
       return no(
@@ -240,8 +240,8 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
     return no(
       `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${saved}${wait}${crowd}`,
       isComputing
-        ? `${method} is a computation, so other writes wait for it. To stop it, cancel its call. "mesh actors restart ${quote(key)}" also stops it, at its next checkpoint. With --force, it would run again.${checkpoints ? ' If it never ends, check that its loop keeps its position in this.state.' : ''}`
-        : `If ${method} hangs, "mesh actors restart --force ${key}" ends it. The actor resumes from its last change.`,
+        ? `${method} is a computation, so other writes wait for it. To stop it, cancel its call. "${commandLine('mesh actors restart', [key])}" also stops it, at its next checkpoint. With --force, it would run again.${checkpoints ? ' If it never ends, check that its loop keeps its position in this.state.' : ''}`
+        : `If ${method} hangs, "${commandLine('mesh actors restart --force', [key])}" ends it. The actor resumes from its last change.`,
     )
   }
   if (waiting > 0 && waitingMs >= LONG_MS)

@@ -9,6 +9,7 @@ import { isQuarantined } from '../../../mesh/registry/poison-checks.ts'
 import { actorsIn } from '../../../mesh/registry/reports.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { hostsOf } from '../../../mesh/registry/shards.ts'
+import { commandLine } from '../../api/command-line.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { live, missingRegistryReplicas } from '../../driver/presence.ts'
 import { quarantineReason } from '../../kernel/activation/poison/poison-checks.ts'
@@ -65,7 +66,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     // Accepting a loss is a command of the registry, so it needs the registry's own majority.
     const canGiveUp = lacksReplicas && missing.length === 0
     const help = canGiveUp
-      ? `. If their disks are gone for good, "mesh rescue ${boot}" says what can be saved`
+      ? `. If their disks are gone for good, "${commandLine('mesh rescue', [withNames(boot, nameOf)])}" says what can be saved`
       : ''
     const actors = `actors of ${nameOf(peerOfBoot(boot))}`
     if (waitingFor)
@@ -158,7 +159,8 @@ const shortDisks = (driver: MeshDriver): readonly Warning[] =>
 
 const damagedCopies = (driver: MeshDriver): readonly Warning[] =>
   driver.damagedCopies().map((copy) => {
-    const command = copy.class === 'registry' ? 'mesh rescue' : `mesh rescue ${copy.writer}`
+    const writer = withNames(copy.writer, knownNames(driver))
+    const command = commandLine('mesh rescue', copy.class === 'registry' ? [] : [writer])
     const when =
       copy.holders.length > 0 ? 'If their disks are gone for good' : 'If actors wait because of that'
     // A loss cannot be accepted for the journal of a running boot.
@@ -184,7 +186,7 @@ function emptiedTypes({ registry }: MeshDriver): readonly Warning[] {
     .map(([type]) => ({
       key: `emptied ${type}`,
       code: 'TYPE_WITHOUT_CLASS',
-      text: `no host has the class ${type}. It has no known actors, but its shards hold up counts and keep their disk space. Start a host with the class, or discard them with "mesh actors delete --all ${type}" or node.admin.actors.deleteAll`,
+      text: `no host has the class ${type}. It has no known actors, but its shards hold up counts and keep their disk space. Start a host with the class, or discard them with "${commandLine('mesh actors delete --all', [type])}" or node.admin.actors.deleteAll`,
       over: `the shards of ${type} no longer block anything`,
     }))
 }

@@ -9,6 +9,7 @@ import {
   unfitActors,
 } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { commandLine } from '../../api/command-line.ts'
 import type { Queries } from '../../modules/queries/queries.ts'
 import { count } from './explain.ts'
 import type { Warning } from './lasting-warnings.ts'
@@ -28,7 +29,7 @@ function unfitStates({ type, version, failed, failsBroadly, unfit }: MigrationSt
   if (failed === 0) return []
   const first = unfit[0] ? ` ${unfit[0].actor}: ${unfit[0].why}` : ''
   const what = `${count(failed, 'state')} of ${type} cannot be brought to version ${version}`
-  const text = `${what}${failsBroadly ? ', so the release seems broken' : ''}. "mesh actors migrate ${type}" has the list.${first}`
+  const text = `${what}${failsBroadly ? ', so the release seems broken' : ''}. "${commandLine('mesh actors migrate', [type])}" has the list.${first}`
   return [failing(failsBroadly, `states ${type}`, text, `states of ${type}`)]
 }
 
@@ -43,7 +44,7 @@ function missingOlderClass(
     {
       key: `downgrade ${type}`,
       code: 'ACTORS_WAIT' as const,
-      text: `all calls of ${type} wait, because its states were taken back to version ${version}. Start a host with that release, or undo it with "mesh actors migrate ${type} --to ${Math.max(...versions)}"`,
+      text: `all calls of ${type} wait, because its states were taken back to version ${version}. Start a host with that release, or undo it with "${commandLine('mesh actors migrate', [type], { '--to': Math.max(...versions) })}"`,
       over: `calls of ${type} are no longer waiting for an older release`,
     },
   ]
@@ -65,7 +66,7 @@ export function classWarnings({ trials, replicas }: Queries, peerName: string): 
       const what = its.map(
         ({ title, failed }) => `${title} cannot make the rows of ${count(failed, 'actor')}`,
       )
-      const text = `${what.join(', and ')}${isBroad ? ', so the release seems broken' : ''}. "mesh actors migrate ${type}" has the list. Change the class, or else change or delete those actors`
+      const text = `${what.join(', and ')}${isBroad ? ', so the release seems broken' : ''}. "${commandLine('mesh actors migrate', [type])}" has the list. Change the class, or else change or delete those actors`
       return failing(isBroad, `rows ${type}`, text, `index rows of ${type}`)
     },
   )

@@ -8,13 +8,14 @@ import {
 import { neededOldKeys } from '../../../checkpoint/old-formats/0.4-registry.ts'
 import { shardsOfType } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { commandLine } from '../../api/command-line.ts'
 import { REMOVED_CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
 import type { Warning } from './lasting-warnings.ts'
 
 const CONSUMERS: Warning = {
   key: 'consumers',
   code: 'REMOVED_FEATURE',
-  text: `this mesh had consumers, which this release does not run, so their copies fall behind. Make each an actor, as docs/guide/consumers.md shows: it fills its copy anew. Then discard the old cursors with "mesh actors delete --all ${REMOVED_CONSUMERS_TYPE}"`,
+  text: `this mesh had consumers, which this release does not run, so their copies fall behind. Make each an actor, as docs/guide/consumers.md shows: it fills its copy anew. Then discard the old cursors with "${commandLine('mesh actors delete --all', [REMOVED_CONSUMERS_TYPE])}"`,
   over: 'the cursors of the old consumers are discarded',
   afterMs: 0,
 }

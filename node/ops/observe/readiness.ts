@@ -25,6 +25,7 @@ import { knownNames } from '../../../mesh/peer-names.ts'
 import { majorityLength } from '../../../mesh/quorum.ts'
 import { isOnDisks } from '../../../mesh/registry/cold-segments.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
+import { commandLine } from '../../api/command-line.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { SUPERSEDED } from '../../driver/quota.ts'
@@ -160,7 +161,7 @@ export class Readiness {
     const [only, second] = this.#driver.pointer?.replicas ?? []
     if (this.#whyVisitor || !only || second || only.peer === this.#machine) return this.#whyVisitor
     const name = knownNames(this.#driver)(only.peer)
-    return `only ${name} keeps the registry, so it must stay. Run three servers, or move everything to a second one with "mesh members remove ${name}"`
+    return `only ${name} keeps the registry, so it must stay. Run three servers, or move everything to a second one with "${commandLine('mesh members remove', [name])}"`
   }
 
   /** Why the mesh could not bear the loss of some other peer now. */

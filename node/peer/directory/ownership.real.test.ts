@@ -124,7 +124,7 @@ describe.runIf(process.geteuid?.() === 0)('[only-owner-writes]', () => {
     giveTo(0, join(dataDir, 'store/lengths'))
     const { message } = (await takeAs(SERVER, dataDir)) as Error
     expect(message).toContain('store/lengths belongs to another user')
-    execFileSync('sh', ['-c', /sudo (chown .*")/.exec(message)![1]!])
+    execFileSync('sh', ['-c', /sudo (chown .*\/)\. /.exec(message)![1]!])
     expect(await takeAs(SERVER, dataDir)).toBe(true)
   })
 })

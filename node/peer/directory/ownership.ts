@@ -11,6 +11,7 @@
 import type { Stats } from 'node:fs'
 import { appendFile, chmod, lstat, readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { commandLine } from '../../api/command-line.ts'
 import { MeshError } from '../../api/errors.ts'
 
 /** Files that a file system, a desktop or a project puts into an empty directory. */
@@ -59,7 +60,7 @@ export async function otherOwnerOf(dataDir: string, deep = false): Promise<Other
   const top = await stat(dataDir).catch(nothing)
   if (self === undefined || !top?.isDirectory()) return undefined
   const refusal = (path: string, { uid }: Stats): OtherOwner => {
-    const handOver = `sudo chown -R ${self} ${JSON.stringify(`${dataDir}/`)}`
+    const handOver = commandLine('sudo chown -R', [self, `${dataDir}/`])
     const advice =
       uid === ROOT || (top.uid === self && self !== ROOT)
         ? `Stop what that user runs on the directory, and take it over: ${handOver}. For a new volume in Kubernetes, set fsGroup`

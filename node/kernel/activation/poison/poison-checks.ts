@@ -12,6 +12,7 @@ import { actorOfCaller, type BootId, typeOfActor } from '../../../../mesh/ids.ts
 import { invariant } from '../../../../mesh/invariant.ts'
 import { isProven, isSame, MOST_LOST, RELAPSED_LOST } from '../../../../mesh/registry/poison-checks.ts'
 import type { ActorWork, HostWork, PoisonCheck } from '../../../../mesh/registry/types.ts'
+import { commandLine } from '../../../api/command-line.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { CodeOrigin } from '../../../api/running-call.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
@@ -383,7 +384,7 @@ export class PoisonChecks {
 /** Explains a quarantine to a person, and says what to do. */
 export function quarantineReason({ key }: Pick<ActorEntry, 'key'>, { method, args }: HostWork): string {
   const what = method === '' ? `the start of ${key}` : `${key}.${method}${args && ' with these arguments'}`
-  return `${what} is quarantined: ${WHY_QUARANTINED}. It may run again after a pause, or at once after \`mesh actors restart ${key}\``
+  return `${what} is quarantined: ${WHY_QUARANTINED}. It may run again after a pause, or at once after "${commandLine('mesh actors restart', [key])}"`
 }
 
 export const quarantinedError = (entry: ActorEntry, work: HostWork): MeshError<'QUARANTINED'> =>

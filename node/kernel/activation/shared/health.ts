@@ -2,6 +2,7 @@
 
 import type { SupervisionState } from '../../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../../mesh/ids.ts'
+import { commandLine } from '../../../api/command-line.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
 
 /** A start counts as successful after this long: an actor that crashes its host usually does so at once. */
@@ -24,10 +25,10 @@ export function afterFailure(
 }
 
 export const adviceForHalted = (key: ActorKey): string =>
-  `Its state is kept: "mesh actors restart ${key}" or node.admin.actors.restart starts it again, and "mesh actors delete ${key}" or node.deleteActor discards it`
+  `Its state is kept: "${commandLine('mesh actors restart', [key])}" or node.admin.actors.restart starts it again, and "${commandLine('mesh actors delete', [key])}" or node.deleteActor discards it`
 
 export const adviceForUnfit = (key: ActorKey): string =>
-  `Its state is kept. Deploy a class that can convert it, or repair it: "mesh export ${key} > state.jsonl", edit that file, and "mesh import --replace ${typeOfActor(key)} state.jsonl"`
+  `Its state is kept. Deploy a class that can convert it, or repair it: "${commandLine('mesh export', [key])} > state.jsonl", edit that file, and "${commandLine('mesh import --replace', [typeOfActor(key), 'state.jsonl'])}"`
 
 /** The most characters of a cause. Notices are in the registry, which every peer has in memory and on disk. */
 const CAUSE_LENGTH = 1000
@@ -43,4 +44,4 @@ export const forgiven = (health: SupervisionState): SupervisionState => ({
 
 /** What peers show of an actor that a bug of the runtime has halted [bug-halts-one-actor]. */
 export const haltedByBug = (key: ActorKey, peer: string): string =>
-  `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "mesh actors restart ${key}" tries again. If that does not help, restart that peer`
+  `it is halted by a bug in actor-mesh. Please report the error in the log of ${peer}. Its state is kept: "${commandLine('mesh actors restart', [key])}" tries again. If that does not help, restart that peer`

@@ -24,6 +24,7 @@ import type {
   ShardEpoch,
   ShardTally,
 } from '../../../../mesh/registry/types.ts'
+import { commandLine } from '../../../api/command-line.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { type MeshHandle, registryOf } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
@@ -49,7 +50,7 @@ export class TakenBack extends MeshError<'MESH_UNAVAILABLE'> {
   constructor(type: string, version: number) {
     super(
       'MESH_UNAVAILABLE',
-      `the states of ${type} were taken back to an older version. Start a host with that release, or undo it with "mesh actors migrate ${type} --to ${version}"`,
+      `the states of ${type} were taken back to an older version. Start a host with that release, or undo it with "${commandLine('mesh actors migrate', [type], { '--to': version })}"`,
       { executed: 'no' },
     )
   }

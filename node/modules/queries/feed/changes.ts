@@ -7,6 +7,7 @@
 
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { nameOfActor } from '../../../../mesh/ids.ts'
+import { commandLine } from '../../../api/command-line.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Change, Changes, ChangesOptions } from '../../../api/indexes.ts'
 import { checkHost } from '../../../driver/rights.ts'
@@ -129,7 +130,7 @@ function readerOf(
       if (skipped !== undefined)
         parts.logger.warn(
           { actor: skipped.actor, skipped: items.length - usable.length },
-          `the changes of ${type} go on without states that cannot be converted. Each comes when it is repaired: "mesh actors migrate ${type}" lists them`,
+          `the changes of ${type} go on without states that cannot be converted. Each comes when it is repaired: "${commandLine('mesh actors migrate', [type])}" lists them`,
         )
       yield usable
     }

@@ -8,6 +8,7 @@
 import { decodeUser } from '../../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { type ActorKey, actorKey } from '../../../../mesh/ids.ts'
+import { commandLine } from '../../../api/command-line.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { QueryOptions } from '../../../api/indexes.ts'
 import { checkOptions, SIGNAL, TIMEOUT } from '../../../api/option-names.ts'
@@ -205,7 +206,8 @@ const unusable = (actor: ActorKey, why: string): Error =>
 
 /** Why `own` cannot use the state, if so. Throws for a newer state without a `downgrade`, because all others are alike. */
 function whyUnfit(actor: ActorKey, { version, unfit }: Content, own: TypeInfo): string | undefined {
-  if (version <= own.version) return unfit && `${unfit}. "mesh actors migrate ${own.name}" says what to do`
+  if (version <= own.version)
+    return unfit && `${unfit}. "${commandLine('mesh actors migrate', [own.name])}" says what to do`
   const advice = 'Read it at a peer with the newer class'
   if (unfit !== undefined) return `${unfit}. ${advice}`
   throw unusable(

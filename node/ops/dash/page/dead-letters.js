@@ -68,7 +68,7 @@ function Group({ type, method, cause, code, repeats, ids, firstAt, lastAt, setAs
       <details onToggle=${(event) => setOpen(event.target.open)}>
         <summary>${cause}</summary>
         ${isOpen && html`<${Examples} ids=${ids.slice(-EXAMPLES)} actions=${actions} />`}
-        ${ids.length > EXAMPLES && html`<p class="soft">These are the newest. "mesh dead-letters --like ${ids[0]}" lists all.</p>`}
+        ${ids.length > EXAMPLES && html`<p class="soft">These are the newest. "mesh dead-letters --like" with the ID ${ids[0]} lists all.</p>`}
       </details>
     </div>
     <div class="row">
