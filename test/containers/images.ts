@@ -99,6 +99,8 @@ export async function buildImages(lab: Lab, report: (line: string) => void): Pro
 
   // The load needs many boards, so that each peer has some.
   edit('mesh.ts', "name === 'ideas'", "name !== ''")
+  // Our client cannot choose its address. With one budget for all clients, a busy gateway would put them behind the other visitors.
+  edit('mesh.ts', 'networkOf(request)', "request.headers.get('authorization') ?? networkOf(request)")
   await build(OLD)
 
   edit('page.ts', "'Live'", `'${NEW_TEXT}'`)

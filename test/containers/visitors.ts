@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs'
 import { Agent, type IncomingMessage, request } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createClient } from '../../node/web/client/index.ts'
+import { ClientError, createClient } from '../../node/web/client/index.ts'
 import type { gateway } from '../../starter/mesh.ts'
 import { NEW_METHOD, NEW_TEXT } from './images.ts'
 
@@ -49,7 +49,11 @@ const start = performance.now()
 const keptAlive = new Agent({ keepAlive: true, timeout: TIMEOUT_MS })
 
 const clients = Array.from({ length: CALLING_CLIENTS }, (_, n) =>
-  createClient<typeof gateway>({ url: `${origin}/mesh`, ...(n % 2 === 1 && { transport: 'http' }) }),
+  createClient<typeof gateway>({
+    url: `${origin}/mesh`,
+    token: `visitor-${n}`,
+    ...(n % 2 === 1 && { transport: 'http' }),
+  }),
 )
 
 const noExperience = (): Experience => ({ requests: 0, failures: [], longest: { ms: 0, second: 0 } })
@@ -69,7 +73,8 @@ async function noted<Answer>(
   try {
     return await ask()
   } catch (error) {
-    experience.failures.push({ why: `${what}: ${(error as Error).message}`, second })
+    const why = error instanceof ClientError ? error.code : (error as Error).message
+    experience.failures.push({ why: `${what}: ${why}`, second })
     return undefined
   } finally {
     const ms = Math.round(performance.now() - began)
