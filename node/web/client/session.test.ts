@@ -236,7 +236,7 @@ describe('a gateway that waits in vain', () => {
       for (; refused < all('call').length; refused++) await tell({ kind: 'failed', n: 0 }, cutOff('no'))
     }
     expect(lines.length).toBeGreaterThan(8)
-    expect(lines.length).toBeLessThan(20)
+    expect(lines.length).toBeLessThan(25)
   })
 
   test('[only-silence-is-overdue]: is not one whose method takes minutes', async () => {

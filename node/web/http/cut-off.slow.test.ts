@@ -153,6 +153,18 @@ test('a watch ends, so that its client asks another gateway', async () => {
   expect((await watch()).status).toBe(503)
 })
 
+test('the stream of our client ends, because other gateways could not pass its POSTs on', async () => {
+  const { mesh, gatewayAt } = await meshWithGateways()
+  const hello = JSON.stringify({ kind: 'hello', session: 'a-session-of-a-test' })
+  const open = async () => (await gatewayAt(0).fetch('../stream', { method: 'POST', body: hello })).text()
+  const before = open()
+  await mesh.settle()
+  await mesh.partition(0)
+  await mesh.advance(NOTICE_MS)
+  expect(await before).toMatch(/"welcome".*"closing".*isCutOff/s)
+  expect(await open()).toMatch(/^(?!.*"welcome").*"closing".*isCutOff/s)
+})
+
 test('code in the app waits for the majority, or for its timeout', async () => {
   const { mesh } = await meshWithGateways()
   const counter = mesh.peer(0).actor(Counter, await counterOn(mesh, 1))

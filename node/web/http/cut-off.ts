@@ -4,8 +4,8 @@
 //     in `user`, `allow`, `range`, a schema or a list     503, `executed: 'no'`               `during`
 //     its call is new, or waits at this peer for a host   503, `executed: 'no'`               `OutgoingCall.letGo`
 //     its call has reached a host, even this peer's own   503, `executed: 'unknown'`          `OutgoingCall.letGo`
-//     a watch over HTTP, or a raw WebSocket               its end, with 503 or 1013           `follow`
-//     a watch or a connection of our client               a heartbeat that says `isCutOff`    `isStalled`
+//     any event stream, or a raw WebSocket                its end, with 503 or 1013           `follow`
+//     the watches and rooms on our client's WebSocket     a heartbeat that says `isCutOff`    `isStalled`
 //
 // - [cut-off-peer-lets-go] A gateway holds no request while its peer knows that it has no majority (driver/majority-watch.ts).
 // - [refused-call-never-runs] `executed: 'no'` is said only of a request whose call no host has got, and none will. So the waits
