@@ -16,7 +16,7 @@ const MARGIN_MS = 5000
 /** Longer than the proxy and the mesh need to give a machine up. */
 export const OUTAGE_MS = 20_000
 
-/** The longest call of our client during a fault. A peer counts as lost after half of this. */
+/** The longest call of our client during a fault. A peer counts as lost after two to three seconds. */
 const FAILOVER_MS = 5000
 
 export const report = (line: string): void => void process.stdout.write(`${line}\n`)

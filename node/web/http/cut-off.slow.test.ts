@@ -7,7 +7,7 @@ import { Actor, type ActorOptions } from '../../index.ts'
 import { createGateway } from './index.ts'
 import type { Problem } from './protocol.ts'
 
-/** A peer knows within 2.5 s. */
+/** A peer knows within about three seconds. */
 const NOTICE_MS = 3500
 
 class Counter extends Actor {
