@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { MeshError } from '../../node/index.ts'
 import { Namespace } from '../../testnet/packets/namespace.ts'
 import { isWhole } from '../../testnet/view.ts'
 import { Machine } from './machine.ts'
@@ -11,7 +12,6 @@ import type { FileSystem } from './needs.ts'
 const LEDGERS = ['a', 'b', 'c', 'd']
 /** Small blocks go through the write-ahead file, and large ones past it. */
 const PADDING_BYTES = [100, 100, 3000, 100, 20_000, 100, 150_000]
-const MODEL_BYTES = 16 * 2 ** 20
 /** Far more than any recovery takes, also on a busy machine. */
 const PATIENCE_MS = 120_000
 
@@ -129,9 +129,21 @@ export class Site {
     return this.#send(entry, peer)
   }
 
-  /** Repeats each call without an answer under its idempotency key. */
+  /**
+   * Repeats each call without an answer under its idempotency key. To the mesh, a call that meets cut after cut looks like
+   * their cause, so it may first have to sit out a pause [quarantine-is-a-pause].
+   */
   async repeatCalls({ peer } = this.first): Promise<void> {
-    for (const entry of this.promises.unanswered) await this.#send(entry, peer)
+    for (const entry of this.promises.unanswered)
+      await until('a quarantine ends', async () => {
+        try {
+          await this.#send(entry, peer)
+          return true
+        } catch (error) {
+          if ((error as MeshError).code !== 'QUARANTINED') throw error
+          return await sleep(1000, false)
+        }
+      })
   }
 
   async #send(entry: Entry, peer: Machine['peer']): Promise<void> {
@@ -144,8 +156,8 @@ export class Site {
     }
   }
 
-  async train(): Promise<void> {
-    const modelRound = await this.first.peer.ask('train', MODEL_BYTES)
+  async train(mebibytes: number): Promise<void> {
+    const modelRound = await this.first.peer.ask('train', mebibytes * 2 ** 20)
     this.promises = { ...this.promises, modelRound }
   }
 

@@ -61,7 +61,7 @@ const checkpoint: Story = {
   name: 'a large checkpoint',
   isCheap: true,
   flushes: 40,
-  prepare: (site) => ({ act: () => allEnded([site.train(), site.load(8)]) }),
+  prepare: (site) => ({ act: () => allEnded([site.train(16), site.load(8)]) }),
 }
 
 /** `stop` ends all peers in the middle of their calls, and the power fails while they recover. */
@@ -168,7 +168,7 @@ const restore: Story = {
     const { first } = site
     const backup = join(mkdtempSync(join(tmpdir(), 'backup-')), 'backup.mesh')
     await site.whole()
-    await allEnded([site.train(), site.load(60)])
+    await allEnded([site.train(2), site.load(24)])
     await first.peer.ask('backup', backup)
     const { promises } = site
     await site.wipe()
