@@ -2,6 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, type NodeOptions, unique } from '../node/index.ts'
@@ -39,7 +40,7 @@ async function stage(options: Partial<NodeOptions> = {}) {
   return { node, mesh, dataDir }
 }
 
-function fileWith(text: string): string {
+function fileWith(text: string | Buffer): string {
   const file = join(tempDir(), 'actors.jsonl')
   writeFileSync(file, text)
   return file
@@ -83,10 +84,9 @@ test('the last line of a name counts, a later line can free a value, and a bad l
     '{"name":"old","state":{}}',
     '{"name":"gone","deleted":true}',
     '{"name":"never","deleted":true}',
-    '{"name":"odd","version":0,"state":{"__proto__":{}}}',
   ]
   const { code, out, err } = await mesh(`import --replace Account ${fileWith(`${lines.join('\r\n')}\n\n`)}`)
-  expect([code, out]).toEqual([14, 'imported 142 actors, deleted 1, 3 failed, skipped 1 (deleted already)\n'])
+  expect([code, out]).toEqual([14, 'imported 142 actors, deleted 1, 2 failed, skipped 1 (deleted already)\n'])
   expect(err).toMatch(/^mesh: line 145, Account\/thief: .*\nmesh: line 146, Account\/old: "version" must/)
   const emails = node.index(Account, 'email')
   expect([(await emails.get('a@x'))?.name, await emails.count()]).toEqual(['bob', 142])
@@ -117,6 +117,11 @@ test('an actor whose migration throws is repaired with a line of the old or the 
 
 test.each([
   ['{"name":', 'is not JSON'],
+  ['{"name":"a,"version":0}\n', 'is not JSON'],
+  ['[{"name":"a","deleted":true}', 'no "]"'],
+  ['[{"name":"a","deleted":true},]', '"{" must come here'],
+  ['{"name":"a","version":0,"state":{"id":1234567890123456789}}', 'at state.id'],
+  ['{"name":"a","version":0,"state":{"__proto__":{}}}', 'at state.__proto__'],
   ['{"name":"a","version":0}', '"deleted":true'],
   ['{"name":"a","version":0,"state":{},"arg":[]}', 'arg does not exist'],
   ['{"name":"a","version":0,"state":{"at":{"$date":"soon"}}}', '$date'],
@@ -128,6 +133,64 @@ test.each([
   expect([code, node.asked]).toEqual([2, []])
   expect(err).toContain('line 2: ')
   expect(err).toContain(advice)
+})
+
+test('any state survives an export and an import', async () => {
+  const bytes = fc.uint8Array()
+  const leaf = fc.oneof(
+    fc.constantFrom(undefined, null, true, 2 ** 60, 1e21, -0),
+    fc.double(),
+    fc.double({ min: 2 ** 52, max: 1e22 }),
+    fc.bigInt(),
+    fc.date(),
+    fc.string({ unit: fc.nat(0xffff).map((unit) => String.fromCharCode(unit)) }),
+    fc.string({ unit: fc.constantFrom(...'"\\{}[],\n\0\ufeff\ufffd😀') }),
+    bytes,
+    bytes.map((each) => Buffer.from(each)),
+    fc.int16Array(),
+    fc.uint32Array(),
+    fc.float32Array(),
+    fc.float64Array(),
+    fc.bigInt64Array(),
+  )
+  const key = fc
+    .oneof(fc.constantFrom('$date', '$', '$$', '', '7'), fc.string())
+    .filter((each) => each !== '__proto__')
+  const { value } = fc.letrec((tie) => ({
+    value: fc.oneof(
+      { maxDepth: 3 },
+      leaf,
+      fc.array(tie('value'), { maxLength: 4 }),
+      fc.array(tie('value'), { maxLength: 4 }).map((items) => new Set(items)),
+      fc.array(fc.tuple(leaf, tie('value')), { maxLength: 4 }).map((pairs) => new Map(pairs)),
+      fc.dictionary(key, tie('value'), { maxKeys: 4, noNullPrototype: true }),
+    ),
+  }))
+  const states = await fc.sample(fc.array(value, { minLength: 20 }), { seed: 1, numRuns: 12 })
+  const from = await stage()
+  await Promise.all(states.map((data, n) => from.node.actor(Account, `${n}`).set(`${n}`, data)))
+  const { node, mesh } = await stage()
+  expect(await mesh('import Account', (await from.mesh('export Account')).out)).toMatchObject({ code: 0 })
+  for (const [n, data] of states.entries())
+    expect((await node.actor(Account, `${n}`).get()).data).toStrictEqual(data)
+})
+
+test('an array, pretty-printed lines and UTF-16 are imported, and an error names its line in them', async () => {
+  const { node, mesh } = await stage()
+  const actors = ['é', '}"'].map((name) => ({ name, version: 0, state: { email: name, data: [17] } }))
+  const pretty = JSON.stringify(actors, null, 2)
+  const inputs = [
+    JSON.stringify(actors),
+    actors.map((each) => JSON.stringify(each, null, 2)).join('\n'),
+    Buffer.from(`\ufeff${pretty.replaceAll('\n', '\r\n')}`, 'utf16le'),
+  ]
+  for (const input of inputs)
+    expect((await mesh(`import --replace Account ${fileWith(input)}`)).out).toBe('imported 2 actors\n')
+  expect(await node.actor(Account, 'é').get()).toMatchObject({ email: 'é', data: [17] })
+  for (const wrong of ['1e999', '{"$date":"2030-02-30"}', 'None']) {
+    const { err } = await mesh('import Account', pretty.replace(/17(?!.*17)/s, wrong))
+    expect(err).toMatch(/^mesh: line 18: .* \[1\]\.state\.data\[0\]/)
+  }
 })
 
 test('an import stops when the mesh is unavailable, and says how to go on', async () => {

@@ -4,16 +4,20 @@
 // find the last lines, and then to import those. Each actor is thus written once, and an import that was interrupted can simply
 // be run again.
 
+import { crc32 } from 'node:zlib'
 import { reasonOf } from '../checkpoint/store/errors.ts'
 import { hasCode, MeshError } from '../node/api/errors.ts'
-import { trimmed } from '../node/ops/control/json-bytes.ts'
+import type { ImportedActor } from '../node/api/inspection.ts'
+import { UnfitJson } from '../node/api/read-json.ts'
+import { lineAt } from '../node/ops/control/json-bytes.ts'
 import { fromLine } from '../node/ops/control/lines.ts'
 import { ControlError, type WireError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { exitCodeOf } from './helpers/exit-codes.ts'
-import { type Chunks, type LineSource, lineBatches, REQUEST_BYTES, sourceOf } from './helpers/input-lines.ts'
+import { type Chunks, type LineSource, REQUEST_BYTES, sourceOf } from './helpers/input-lines.ts'
+import { type InputObject, objectsIn } from './helpers/input-objects.ts'
 import { waitFor } from './helpers/interrupts.ts'
 import { count } from './helpers/output.ts'
 
@@ -22,7 +26,7 @@ interface Options extends CommonOptions {
 }
 
 interface ImportLine {
-  /** From 1. */
+  /** Where it begins, from 1. */
   readonly n: number
   readonly name: string
   readonly isDeletion: boolean
@@ -40,12 +44,11 @@ interface ImportTotals {
 const BATCH_LINES = 128
 /** These errors concern one line. After any other, the following lines would fail as well. */
 const OF_ONE_LINE: ReadonlySet<string> = new Set(['BAD_INPUT', 'STATE_FULL', 'TAKEN', 'TOO_LARGE'])
-const BOM = Buffer.from('\ufeff')
 
 export const importCommand: CommandSpec = {
   usage: 'import <type> [file]',
   summary: 'Create actors from the lines of "mesh export", or replace their states.',
-  details: `Without a file, it reads standard input. The last line of a name counts. States of an older version are migrated. If it was interrupted, run it again.
+  details: `Without a file, it reads standard input. The lines may also be pretty-printed, or be the items of a JSON array. The last line of a name counts. States of an older version are migrated. If it was interrupted, run it again.
 
   mesh import Ticket tickets.jsonl
 
@@ -54,7 +57,7 @@ To repair an actor, also one that cannot start:
   mesh export Account/ada > ada.jsonl
   mesh import --replace Account ada.jsonl   (after you have edited the file)
 
-Nothing is imported if a line is malformed. A line that its class or a unique index refuses is listed, and the others go on. An export has no alarms, workflows, sends or history: a replaced actor keeps its own, and a new one has none. To move those too, restore a backup.`,
+Nothing is imported if a line is malformed, or has a value that would not arrive as it is written. Write a 64-bit ID as a string or as {"$bigint": "…"}, and a date as in ISO 8601, with a zone if it has a time. A line that its class or a unique index refuses is listed, and the others go on. An export has no alarms, workflows, sends or history: a replaced actor keeps its own, and a new one has none. To move those too, restore a backup.`,
   options: (command) => {
     command.option(
       '--replace',
@@ -76,10 +79,9 @@ Nothing is imported if a line is malformed. A line that its class or a unique in
         'name a file that "mesh export" has written, or pipe its lines into this command',
       ),
     )
-    const last = new Map<string, number>()
-    for await (const { name, n } of linesIn(read())) last.set(name, n)
+    const wanted = await check(read())
     const outcome: ImportTotals = { imported: 0, deleted: 0, skipped: 0, failed: [] }
-    await importAll(run, linesIn(read(), new Set(last.values())), outcome)
+    await importAll(run, linesIn(read(), wanted), outcome)
     // A later line may have freed a unique value.
     for (let before = Number.POSITIVE_INFINITY; outcome.failed.length < before;) {
       before = outcome.failed.length
@@ -105,26 +107,51 @@ async function repeatable(source: LineSource): Promise<() => Chunks> {
   return () => chunks
 }
 
-/** `wanted`: only the lines with these numbers. Throws UsageError. */
-async function* linesIn(chunks: Chunks, wanted?: ReadonlySet<number>): AsyncGenerator<ImportLine> {
-  for await (const batch of lineBatches(chunks))
-    for (const { n, bytes } of batch)
-      try {
-        const line = wanted?.has(n) === false ? undefined : lineOf(bytes, n)
-        if (line !== undefined) yield line
-      } catch (error) {
-        const message = `line ${n}: ${reasonOf(error)}${wanted ? '' : '. Nothing was imported'}`
-        throw hasCode(error, 'TOO_LARGE') ? new MeshError('TOO_LARGE', message) : new UsageError(message)
-      }
+/** The lines that count, by the number of objects before them. */
+type WantedLines = Map<number, Pick<ImportLine, 'name' | 'isDeletion'> & { readonly checksum: number }>
+
+/** Throws UsageError or TOO_LARGE. */
+async function check(chunks: Chunks): Promise<WantedLines> {
+  const wanted: WantedLines = new Map()
+  const last = new Map<string, number>()
+  let at = 0
+  try {
+    for await (const object of objectsIn(chunks)) {
+      const { name, state } = actorIn(object)
+      wanted.delete(last.get(name) ?? at)
+      last.set(name, at)
+      wanted.set(at++, { name, isDeletion: state === undefined, checksum: crc32(object.json) })
+    }
+  } catch (error) {
+    const message = `${reasonOf(error)}. Nothing was imported`
+    throw hasCode(error, 'TOO_LARGE') ? new MeshError('TOO_LARGE', message) : new UsageError(message)
+  }
+  return wanted
 }
 
-/** Undefined for an empty line. */
-function lineOf(encoded: Buffer, n: number): ImportLine | undefined {
-  const hasBom = BOM.equals(encoded.subarray(0, BOM.length))
-  const json = trimmed(encoded.subarray(hasBom ? BOM.length : 0))
-  if (json.length === 0) return undefined
-  const { name, state } = fromLine(json)
-  return { n, name, isDeletion: state === undefined, json }
+/** Its error names the line, and the place in it. */
+function actorIn({ line, index, json }: InputObject): ImportedActor {
+  const item = index === undefined ? [] : [index]
+  try {
+    return fromLine(json)
+  } catch (error) {
+    if (!(error instanceof UnfitJson))
+      throw new UsageError(`line ${line}${item.map((at) => `, at [${at}]`)}: ${reasonOf(error)}`)
+    const { path, line: within = lineAt(json, path) } = error.fault
+    const { code, message } = new UnfitJson({ ...error.fault, path: [...item, ...path] })
+    throw new MeshError(code, `line ${line + within - 1}: ${message}`)
+  }
+}
+
+async function* linesIn(chunks: Chunks, wanted: WantedLines): AsyncGenerator<ImportLine> {
+  let at = 0
+  for await (const { line: n, json } of objectsIn(chunks)) {
+    const checked = wanted.get(at++)
+    if (checked === undefined) continue
+    if (checked.checksum !== crc32(json))
+      throw new UsageError(`line ${n} has changed during the import. Run it again`)
+    yield { n, name: checked.name, isDeletion: checked.isDeletion, json }
+  }
 }
 
 async function importAll(

@@ -51,10 +51,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   // The title replaces the arguments in the process list.
   if (argv.some((argument) => /^--invite(=|$)/.test(argument))) process.title = 'mesh node'
   if (argv[0] === 'dev') process.env['NODE_ENV'] ||= 'development'
-  // A new app must not inherit the settings of the folder from which it is made.
-  if (argv[0] !== 'init')
-    loadEnvFiles('.', process.env['NODE_ENV'] ?? (argv[0] === 'node' ? 'production' : undefined))
-  process.exitCode = await run(argv, processIo(), realServices)
+  process.exitCode = loadSettings(argv) ?? (await run(argv, processIo(), realServices))
   // The request that nobody waits for any more is still open.
   if (process.exitCode === EXIT.interrupted)
     process.stdout.write('', () => process.stderr.write('', () => process.exit()))
@@ -64,15 +61,30 @@ export async function main(argv: readonly string[]): Promise<void> {
   process.once('beforeExit', () => process.exit())
 }
 
+/** Every command reads the files that `mesh node` reads, or it would look for another peer. Returns an exit code if one is wrong. */
+function loadSettings(argv: readonly string[]): ExitCode | undefined {
+  try {
+    // A new app must not inherit the settings of the folder from which it is made.
+    if (argv[0] !== 'init') loadEnvFiles('.', process.env['NODE_ENV'] || 'production')
+    return undefined
+  } catch (error) {
+    return report(error, guarded(processIo()), flagsIn(argv))
+  }
+}
+
+const flagsIn = (argv: readonly string[]) => ({
+  verbose: argv.includes('--verbose'),
+  json: argv.includes('--json'),
+})
+
 /** Runs one command line (without `node` and the script) and resolves with its exit code. Never rejects. */
 export async function run(argv: readonly string[], terminal: Io, services: CliServices): Promise<ExitCode> {
   const io = guarded(terminal)
-  const flags = { verbose: argv.includes('--verbose'), json: argv.includes('--json') }
-  const dataDir = dataDirIn(io.env)
   try {
+    const dataDir = dataDirIn(io.env)
     return await parseAndRun(argv, await loadCommands(argv[0]), { io, services, dataDir })
   } catch (error) {
-    return report(error, io, flags)
+    return report(error, io, flagsIn(argv))
   }
 }
 

@@ -14,6 +14,7 @@ import { MIN_MEMORY_BYTES } from '../node/limits/memory-budget.ts'
 import { type CommandRun, type CommandSpec, type CommonOptions, collect } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
+import { firstLineOf } from './helpers/input-lines.ts'
 import type { Io } from './helpers/io.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
@@ -307,7 +308,7 @@ async function inviteOf({ invite, inviteFile }: Options, io: Io, log: NodeLog): 
   if (inviteFile === undefined) return inviteIn(io.env)
   const text =
     inviteFile === '-'
-      ? await io.readLine()
+      ? await firstLineOf(io.input())
       : readSecret('--invite-file', resolve(io.cwd, inviteFile), log.command)
   if (text.trim() === '') throw new UsageError('--invite-file: the first line of standard input is empty')
   // The whole command that `mesh members invite` prints will do, too.

@@ -125,14 +125,15 @@ test('a file is read as people save it, and a wrong one submits nothing', async 
     ['[1e999]', 'line 1: 1e999 has more digits'],
     ['{"id":9007199254740993}', 'line 1: 9007199254740993 has more digits'],
     ['{"$data":1}', 'line 1: "$data" is not a tag'],
-    [Buffer.from('\ufeff1\n', 'utf16le'), 'line 1: it is not UTF-8'],
+    [Buffer.from('1\n"é"\n', 'latin1'), 'line 2: it is not text in UTF-8'],
+    ['{"at":{"$date":"04.03.2030"}}', 'line 1: a "$date" is wrong, at at.$date'],
     ['1\r2\r', 'line 1: it has a carriage return'],
   ]
   for (const [content, said] of wrong)
     expect(await submit(content)).toMatchObject({ code: 2, err: expect.stringContaining(said) })
   expect((await mesh('submit Ecko --name march', { input: '1' })).code).toBe(1)
   expect(await node.admin.pools.list()).toEqual([])
-  await submit('\ufeff12\r\n\r\n "é" \u2028\r\nlast', ' --text')
+  await submit(Buffer.from('\ufeff12\r\n\r\n "é" \u2028\r\nlast', 'utf16le'), ' --text')
   expect(await valuesOf('pool march --results')).toEqual(['12', ' "é" \u2028', 'last'])
 })
 

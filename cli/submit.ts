@@ -8,16 +8,17 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { reasonOf } from '../checkpoint/store/errors.ts'
 import { commandLine } from '../node/api/command-line.ts'
 import type { PoolProgress } from '../node/api/pools.ts'
+import { isNotJson, readJson, UnfitJson } from '../node/api/read-json.ts'
 import { fromTagged } from '../node/ops/control/tagged.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
 import { stepsText } from './helpers/advice.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError, viewError } from './helpers/errors.ts'
-import { type Chunks, lineBatches, REQUEST_BYTES, sourceOf, textOf } from './helpers/input-lines.ts'
+import { type Chunks, lineBatches, lineText, REQUEST_BYTES, sourceOf } from './helpers/input-lines.ts'
 import { waitFor } from './helpers/interrupts.ts'
 import { ProgressBar, stepsFor } from './helpers/job-text.ts'
 import { count, wrap } from './helpers/output.ts'
-import { parseCount, parseExactJson } from './helpers/parse.ts'
+import { parseCount } from './helpers/parse.ts'
 
 interface Options extends CommonOptions {
   readonly name?: string
@@ -159,20 +160,15 @@ function inputOf(
   if (bytes.length > REQUEST_BYTES) throw tooLarge()
   let input: unknown
   try {
-    const text = textOf(bytes)
+    const text = lineText(bytes)
     if (text.trim() === '') return undefined
     if (text.includes('\r'))
       throw new Error('it has a carriage return before its end. Save the file with LF or CRLF as line ends')
-    input = isText ? text : parseExactJson(text)
+    input = isText ? text : readJson(text)
     fromTagged(input)
   } catch (error) {
-    if (error instanceof SyntaxError)
-      throw wrong(
-        `it is not JSON (${error.message}). For lines of plain text, add --text. For a JSON array, pipe it through jq -c '.[]'`,
-      )
-    throw wrong(
-      error instanceof TypeError ? 'it is not UTF-8. Save the file in that encoding' : reasonOf(error),
-    )
+    const advice = "For lines of plain text, add --text. For a JSON array, pipe it through jq -c '.[]'"
+    throw wrong(reasonOf(isNotJson(error) ? new UnfitJson({ ...error.fault, advice }) : error))
   }
   const size = Buffer.byteLength(JSON.stringify(input)) + 1
   if (size > REQUEST_BYTES) throw tooLarge()

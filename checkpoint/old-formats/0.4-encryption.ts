@@ -13,6 +13,7 @@ import { createDecipheriv, createHmac } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { keyBytesOf } from '../key-text.ts'
 import { reasonOf } from '../store/errors.ts'
+import { textOf } from '../text.ts'
 
 export const OLD_KEY_FILE = 'MESH_OLD_KEY_FILE'
 
@@ -45,7 +46,7 @@ export function oldKeys(): readonly Key[] {
   if (!file) return []
   try {
     if (known?.file !== file)
-      known = { file, keys: readFileSync(file, 'utf8').trim().split(/\s+/).map(keyOf) }
+      known = { file, keys: textOf(readFileSync(file)).trim().split(/\s+/).map(keyOf) }
     return known.keys
   } catch (cause) {
     throw new Error(`${OLD_KEY_FILE} names ${file}, which cannot be used: ${reasonOf(cause)}`, { cause })

@@ -1,8 +1,10 @@
-// The lines of a file or of standard input, for `mesh import` and `mesh submit`.
+// The text of a file or of standard input, and its lines. The text is passed on in UTF-8, because a line of an import can be
+// longer than a string.
 
 import { createReadStream, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
+import { NotText, textsOf } from '../../checkpoint/text.ts'
 import { MAX_BODY_BYTES } from '../../node/ops/control/wire.ts'
 import type { CommandRun } from './command.ts'
 import { UsageError } from './errors.ts'
@@ -12,7 +14,7 @@ export type Chunks = AsyncIterable<Buffer> | Iterable<Buffer>
 export interface LineSource {
   /** False for a pipe, whose bytes come only once. */
   readonly isRepeatable: boolean
-  /** The chunks throw UsageError. */
+  /** The chunks are UTF-8, whatever the file has. They throw UsageError. */
   read(): Chunks
 }
 
@@ -42,15 +44,25 @@ export function sourceOf({ io }: CommandRun, given: unknown, ifMissing: string):
   }
   async function* read(): AsyncGenerator<Buffer> {
     try {
-      if (file === undefined) yield* io.input()
+      if (file === undefined) yield* inUtf8(io.input())
       // Somebody may still be appending, such as an export that follows. Each reading has to end at the same byte.
       else if (size !== 0)
-        yield* createReadStream(file, { highWaterMark: CHUNK_BYTES, ...(size && { end: size - 1 }) })
+        yield* inUtf8(createReadStream(file, { highWaterMark: CHUNK_BYTES, ...(size && { end: size - 1 }) }))
     } catch (error) {
-      throw unreadable(error)
+      throw error instanceof NotText ? new UsageError(error.message) : unreadable(error)
     }
   }
   return { isRepeatable: size !== undefined, read }
+}
+
+async function* inUtf8(chunks: Chunks): AsyncGenerator<Buffer> {
+  for await (const text of textsOf(chunks)) yield Buffer.from(text)
+}
+
+/** Does not wait for the end of the input, which may be a terminal. Throws NotText. */
+export async function firstLineOf(input: Chunks): Promise<string> {
+  for await (const [line] of lineBatches(inUtf8(input))) return lineText(line!.bytes)
+  return ''
 }
 
 /**
@@ -81,7 +93,5 @@ export async function* lineBatches(
   yield [{ n: n + 1, bytes: Buffer.concat(pieces) }]
 }
 
-const utf8 = new TextDecoder('utf-8', { fatal: true })
-
-/** Without a BOM, and without the carriage return of Windows. Throws if the bytes are not UTF-8. */
-export const textOf = (bytes: Buffer): string => utf8.decode(bytes).replace(/\r$/, '')
+/** Without the carriage return of Windows, and without the byte order mark that files which were joined have in their middle. */
+export const lineText = (bytes: Buffer): string => bytes.toString().replace(/^\ufeff|\r$/g, '')

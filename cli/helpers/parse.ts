@@ -2,8 +2,8 @@
 
 import { ROLES, type Role } from '../../mesh/registry/roles.ts'
 import { isAmount, MAX_AMOUNT } from '../../mesh/resources.ts'
+import { readWord, UnfitJson } from '../../node/api/read-json.ts'
 import { hostPortOf } from '../../node/net/host-port.ts'
-import { checkDepth } from '../../node/ops/control/json-bytes.ts'
 import { UsageError } from './errors.ts'
 
 /** `zone=a,disk=ssd` → labels. */
@@ -69,35 +69,21 @@ export function parseActor(text: string): { readonly type: string; readonly name
   return { type: text.slice(0, at), name: text.slice(at + 1) }
 }
 
-/** An ID of 19 digits would arrive as another one, and 1e999 as null. */
-function refuseRounding(_key: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
-  const isKept = /^-?\d+$/.test(source)
-    ? Number.isSafeInteger(value)
-    : typeof value !== 'number' || Number.isFinite(value)
-  if (isKept) return value
-  throw new UsageError(
-    `${source} has more digits than a number can keep; write it as a string: '"${source}"'`,
-  )
-}
-
-/** Throws SyntaxError, UsageError or TOO_LARGE. */
-export function parseExactJson(text: string): unknown {
-  JSON.parse(text) // Without a reviver, any depth is parsed. So brackets in a text that is no JSON do not count as levels.
-  checkDepth(Buffer.from(text))
-  return JSON.parse(text, refuseRounding)
-}
-
 /** Parses JSON. A word that does not look like JSON is a string, so that names need no quotes. */
 export function parseArgument(text: string): unknown {
   try {
-    return parseExactJson(text)
+    return readWord(text)
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error
-    if (/^\s*[{["]/.test(text) || text.trim() === '')
+    if (!(error instanceof UnfitJson) || error.code === 'TOO_LARGE') throw error
+    const { kind, path, advice } = error.fault
+    if (kind === 'syntax')
       throw new UsageError(
         `argument ${JSON.stringify(text)} is not valid JSON; quote it for the shell, for example '{"n": 1}'`,
       )
-    return text
+    // The shell would take the quotes off a string that is the whole argument.
+    throw new UsageError(
+      path.length > 0 ? error.message : error.message.replace(advice, advice.replace(/".*"/, "'$&'")),
+    )
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { lstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js'
 
 export type Passage = { file: string; line: number; text: string }
 
@@ -47,9 +48,8 @@ function textOf(path: string): string {
 
 /** Reads UTF-8, and UTF-16 with a byte order mark. The decoder drops the mark. */
 function decode(bytes: Buffer): string | undefined {
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)] ?? 'utf-8'
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes)
+    return new TextDecoder(getBOMEncoding(bytes) ?? 'utf-8', { fatal: true }).decode(bytes)
   } catch {
     return undefined
   }

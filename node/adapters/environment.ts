@@ -11,7 +11,15 @@ type Environment = Readonly<Record<string, string | undefined>>
 
 export const SECRET_VARIABLES = ['MESH_SECRET', 'MESH_INVITE']
 
-export const dataDirIn = (env: Environment): string => env['MESH_DATA_DIR'] || './mesh-data'
+/** Throws BAD_INPUT for a `~` that no shell or .env file has replaced, because the data would land in a folder of that name. */
+export function dataDirIn(env: Environment): string {
+  const dataDir = env['MESH_DATA_DIR'] || './mesh-data'
+  if (!dataDir.startsWith('~')) return dataDir
+  throw new MeshError(
+    'BAD_INPUT',
+    `MESH_DATA_DIR: write the full path in place of ~. If a folder with the name "~" has your data already, write ./${dataDir}`,
+  )
+}
 
 /**
  * Frameworks run the app's modules while they build it. Most do that in the process of their command, such as

@@ -1,6 +1,7 @@
 // Reads the files that flags and environment variables name: secrets, invites and keys.
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
+import { textOf } from '../../checkpoint/text.ts'
 import { commandLine } from '../api/command-line.ts'
 import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
@@ -35,7 +36,7 @@ function readTextFile(flag: string, file: string): string {
   markPrivate(file)
   let text: string
   try {
-    text = readFileSync(file, 'utf8').trim()
+    text = textOf(readFileSync(file)).trim()
   } catch (error) {
     throw new MeshError('BAD_INPUT', `${flag}: cannot read ${file}: ${(error as Error).message}`)
   }

@@ -11,6 +11,7 @@ import { MeshError } from '../api/errors.ts'
 import { PACKAGE_ROOT } from '../entries.ts'
 import { type CompileInput, isTypeScript } from './compile.ts'
 import { foldersAbove, isFile, isInside, isInstalled } from './paths.ts'
+import { readText } from './read-text.ts'
 
 /** An alias of a framework, in the form that Vite has. A string matches a whole specifier, or its first segments. */
 export interface Alias {
@@ -51,11 +52,11 @@ export class Project {
     const manifest = nearest(file, ['package.json'])
     return {
       file,
-      text: textOf(file),
+      text: readText(file),
       options: this.#configOf(file)?.config.compilerOptions ?? {},
       isModule:
         /\.m[jt]s$/.test(file) ||
-        (!/\.c[jt]s$/.test(file) && !!manifest && JSON.parse(textOf(manifest)).type === 'module'),
+        (!/\.c[jt]s$/.test(file) && !!manifest && JSON.parse(readText(manifest)).type === 'module'),
     }
   }
 
@@ -111,10 +112,11 @@ export class Project {
   #config(path: string): TsConfigResult {
     this.#onFile(path)
     try {
-      const config = this.configs.get(path) ?? { path, config: parseTsconfig(path) }
+      const config = this.configs.get(path) ?? { path, config: parseTsconfig(path, new ConfigTexts()) }
       this.configs.set(path, config)
       return config
     } catch (error) {
+      if (error instanceof MeshError) throw error
       throw new MeshError(
         'BAD_INPUT',
         `cannot read ${path}: ${(error as Error).message} It says how the app is compiled, so install or generate what it extends wherever the app runs`,
@@ -128,7 +130,7 @@ export class Project {
     const resolver =
       this.#resolvers.get(key) ??
       ResolverFactory.createResolver({
-        fileSystem: fs as never,
+        fileSystem: FILE_SYSTEM as never,
         useSyncFileSystemCalls: true,
         symlinks: false,
         conditionNames: [...conditions],
@@ -146,8 +148,26 @@ export class Project {
   }
 }
 
-/** Without the byte order mark that editors on Windows write. */
-const textOf = (file: string): string => new TextDecoder().decode(fs.readFileSync(file))
+/** get-tsconfig reads only UTF-8, but asks its cache first for a config, and for each one that it extends. */
+class ConfigTexts extends Map<string, string> {
+  override get(key: string): string | undefined {
+    const file = /^readFileSync:(.*):utf8$/s.exec(key)?.[1]
+    return file === undefined ? super.get(key) : readText(file)
+  }
+}
+
+/** enhanced-resolve alone fails at the byte order mark of a package.json. */
+const FILE_SYSTEM = {
+  ...fs,
+  readJsonSync(file: string): unknown {
+    try {
+      return JSON.parse(readText(file))
+    } catch (error) {
+      // An error with a code would pass for a missing file.
+      throw error instanceof MeshError ? new SyntaxError(error.message) : error
+    }
+  },
+}
 
 const nearest = (file: string, names: readonly string[]): string | undefined =>
   foldersAbove(file)

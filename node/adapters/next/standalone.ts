@@ -5,13 +5,14 @@
 
 import fs from 'node:fs'
 import { basename, dirname, join, relative, resolve, sep } from 'node:path'
-import { parseEnv } from 'node:util'
+import { parse } from 'dotenv'
 import { createPathsMatcher, type TsConfigResult } from 'get-tsconfig'
 import { MeshError } from '../../api/errors.ts'
 import { S3_CLIENT } from '../../api/optional-packages.ts'
 import { entryUrl, PACKAGE_ROOT } from '../../entries.ts'
 import { foldersAbove, isFile, isInside } from '../../loader/paths.ts'
 import type { Project } from '../../loader/project.ts'
+import { readText } from '../../loader/read-text.ts'
 import { isPrivateFile } from '../../web/http/private-files.ts'
 import { SECRET_VARIABLES } from '../environment.ts'
 import { trace } from './trace.ts'
@@ -100,7 +101,7 @@ export async function prepareStandalone(
 }
 
 function checkSettings(file: string): void {
-  const variables = parseEnv(fs.readFileSync(file, 'utf8'))
+  const variables = parse(readText(file))
   const secret = SECRET_VARIABLES.find((name) => variables[name])
   if (secret !== undefined)
     throw new MeshError(
@@ -149,7 +150,7 @@ function* packageFiles(name: string, importer: string, seen = new Set<string>())
   if (seen.has(folder)) return
   seen.add(folder)
   const file = join(folder, 'package.json')
-  const manifest: PackageManifest = JSON.parse(fs.readFileSync(file, 'utf8'))
+  const manifest: PackageManifest = JSON.parse(readText(file))
   const isMesh = manifest.name === 'actor-mesh'
   // A linked clone has much more than the package.
   const parts = isMesh ? ['package.json', ...manifest.files!] : ['.']

@@ -11,6 +11,7 @@ import {
   verify,
 } from 'node:crypto'
 import { keyBytesOf } from '../../../checkpoint/key-text.ts'
+import { textOf } from '../../../checkpoint/text.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { DAMAGED, readSmallFile } from './checked-file.ts'
 import { TransportError } from './errors.ts'
@@ -41,7 +42,7 @@ export const readSecretFile = async (
 ): Promise<Uint8Array | typeof DAMAGED | undefined> => {
   const bytes = await readSmallFile(path, warn)
   try {
-    return bytes && parseSecret(bytes.toString())
+    return bytes && parseSecret(textOf(bytes))
   } catch {
     return DAMAGED
   }

@@ -1,10 +1,9 @@
 // Takes JSON apart without parsing it. A text in JavaScript ends at 512 MiB, and `JSON.parse` needs many times the memory of a
 // typed array, so a line with a large state stays in bytes, and only its parts are parsed. The functions here find the
-// parts, and check no more than that takes. They throw SyntaxError.
+// parts, and check no more than that takes. They throw SyntaxError, and UnfitJson for what they parse.
 
-import { MAX_DEPTH } from '../../../checkpoint/records/checked.ts'
-import { MeshError } from '../../api/errors.ts'
-import { FLATTEN } from '../../api/unfit-values.ts'
+import { isUtf8 } from 'node:buffer'
+import { type JsonPath, MOST_BRACKETS, readJson, TOO_DEEP, UnfitJson } from '../../api/read-json.ts'
 
 const byteOf = (character: string): number => character.charCodeAt(0)
 const QUOTE = byteOf('"')
@@ -20,23 +19,18 @@ const SPACES: ReadonlySet<number | undefined> = new Set(Array.from(' \t\r\n', by
 /** Neighbouring items of a list, or members of an object, with the commas between them. */
 export interface JsonRun {
   readonly json: Buffer
+  /** The number of items or members before it. */
+  readonly first: number
   readonly isSingle: boolean
 }
 
-const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
-
 /** Parses a part that is short enough, between two `brackets` if those are given. */
 export function parseJson(json: Buffer, brackets = ''): unknown {
-  let text: string
-  try {
-    text = utf8.decode(json)
-  } catch (cause) {
-    throw new SyntaxError('no text in UTF-8', { cause })
-  }
-  return JSON.parse(brackets.slice(0, 1) + text + brackets.slice(1))
+  if (!isUtf8(json)) throw new SyntaxError('no text in UTF-8')
+  return readJson(brackets.slice(0, 1) + json.toString() + brackets.slice(1))
 }
 
-export function trimmed(json: Buffer): Buffer {
+function trimmed(json: Buffer): Buffer {
   let from = 0
   let to = json.length
   while (SPACES.has(json[from])) from++
@@ -74,9 +68,6 @@ function endOfItem(inner: Buffer, from: number): number {
   return inner.length
 }
 
-/** Tagged JSON has up to three brackets for a level, as in `{"$map":[[`, and a few around a state and its innermost values. */
-const MOST_BRACKETS = 3 * MAX_DEPTH + 16
-
 /** Throws TOO_LARGE for JSON that is deeper than that of any value, before code that recurses runs out of stack. */
 export function checkDepth(json: Buffer): void {
   let depth = 0
@@ -85,7 +76,7 @@ export function checkDepth(json: Buffer): void {
     if (byte === QUOTE) at = endOfText(json, at)
     else if (byte === CLOSE_LIST || byte === CLOSE_OBJECT) depth--
     else if ((byte === OPEN_LIST || byte === OPEN_OBJECT) && ++depth > MOST_BRACKETS)
-      throw new MeshError('TOO_LARGE', `a value is nested more than ${MAX_DEPTH} levels deep. ${FLATTEN}`)
+      throw new UnfitJson({ ...TOO_DEEP, path: [] })
   }
 }
 
@@ -94,12 +85,14 @@ export function runsIn(container: Buffer, runBytes: number): readonly JsonRun[] 
   const inner = trimmed(container.subarray(1, -1))
   const runs: JsonRun[] = []
   let start = 0
+  let first = 0
   let items = 0
   const endRun = (end: number): void => {
     const json = trimmed(inner.subarray(start, end))
     if (json.length === 0) throw new SyntaxError('a comma too many')
-    runs.push({ json, isSingle: items === 1 })
+    runs.push({ json, first, isSingle: items === 1 })
     start = end + 1
+    first += items
     items = 0
   }
   for (let from = 0; inner.length > 0 && from <= inner.length;) {
@@ -130,4 +123,24 @@ export function parseAround(json: Buffer, key: string): Record<string, unknown> 
       .map(splitMember)
       .map(([name, value]) => [name, name === key ? value : parseJson(value)]),
   )
+}
+
+/** The line of `json`, from 1, in which the part at `path` begins. If that cannot be found, the line of a part around it. */
+export function lineAt(json: Buffer, path: JsonPath): number {
+  let part = json
+  try {
+    for (const step of json.includes('\n') ? path : []) {
+      const items = itemsIn(part)
+      const found =
+        typeof step === 'number' ? items[step] : items.map(splitMember).findLast(([key]) => key === step)?.[1]
+      if (found === undefined) break
+      part = found
+    }
+  } catch {
+    // The part is no JSON.
+  }
+  const before = json.subarray(0, part.byteOffset - json.byteOffset)
+  let line = 1
+  for (let at = before.indexOf('\n'); at >= 0; at = before.indexOf('\n', at + 1)) line++
+  return line
 }

@@ -3,7 +3,6 @@
 import { MeshError } from '../../api/errors.ts'
 import type { ImportedActor } from '../../api/inspection.ts'
 import { checkNames } from '../../api/option-names.ts'
-import { checkDepth } from './json-bytes.ts'
 import { parseTagged } from './tagged-pieces.ts'
 
 const MEMBERS = {
@@ -22,9 +21,9 @@ export const toLine = ({ name, version, state, args = [], fields }: ImportedActo
     ? { name, deleted: true }
     : { name, version, state, ...(args.length > 0 && { args }), ...(fields && { fields }) }
 
-/** Throws BAD_INPUT or TOO_LARGE. Whether the values fit an actor is checked by `admin.actors.import`. */
+/** Throws UnfitJson or BAD_INPUT. Whether the values fit an actor is checked by `admin.actors.import`. */
 export function fromLine(json: Buffer): ImportedActor {
-  const line = Object(valueIn(json)) as Readonly<Record<string, unknown>>
+  const line = Object(parseTagged(json)) as Readonly<Record<string, unknown>>
   const { name, version, state, args, fields, deleted = false } = line
   // A state that was lost in editing must not pass for a deletion.
   if (typeof name !== 'string' || deleted !== (state === undefined))
@@ -34,18 +33,4 @@ export function fromLine(json: Buffer): ImportedActor {
     )
   checkNames(line, MEMBERS, 'line')
   return { name, version, state, args, fields } as ImportedActor
-}
-
-function valueIn(json: Buffer): unknown {
-  try {
-    checkDepth(json)
-    return parseTagged(json)
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error
-    // The parser's message would quote the state.
-    throw new MeshError(
-      'BAD_INPUT',
-      'it is not JSON in UTF-8. Each actor must be on one line, as "jq -c" writes it',
-    )
-  }
 }

@@ -40,7 +40,7 @@ import { poolRoutes } from './pool-routes.ts'
 import { toReadable } from './readable.ts'
 import { type AnswerFrom, type RouteHandler, readOrRefuse, route, type SentTo, stream } from './serve.ts'
 import { stateTable } from './state-table.ts'
-import { fromTagged, toTagged } from './tagged.ts'
+import { fromPart, toTagged } from './tagged.ts'
 import { fields, filled, positive } from './wire.ts'
 
 type ControlledNode = Omit<MeshNode, 'dashboard'> & {
@@ -272,7 +272,7 @@ function verification(node: ControlledNode, signal: AbortSignal): AsyncIterable<
 }
 
 const rangeOf = (keys: object): IndexRange =>
-  Object.fromEntries(Object.entries(keys).map(([name, json]) => [name, fromTagged(json)]))
+  Object.fromEntries(Object.entries(keys).map(([name, json]) => [name, fromPart(json, name)]))
 
 /** Null: no such key. */
 const readable = (entry: KvEntry | undefined): KvEntry | null =>

@@ -43,6 +43,10 @@ interface SendOptions {
 
 const parseText: LineParser = (line) => JSON.parse(line.toString())
 
+/** `JSON.stringify` alone writes 0 for it [json-arrives-as-written]. */
+const withMinusZero = (_key: string, value: unknown): unknown =>
+  Object.is(value, -0) ? (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON('-0') : value
+
 export class ControlSocket {
   readonly #directory: string
   readonly #delegate: SocketDelegate
@@ -127,7 +131,7 @@ export class ControlSocket {
   #request(route: string, body: unknown, listener: Listener, signal: AbortSignal): ClientRequest {
     const { heard, ended, fail, upgrade, parse } = listener
     const [method, path] = route.split(' ')
-    const sent = Buffer.isBuffer(body) ? body : (JSON.stringify(body) ?? '')
+    const sent = Buffer.isBuffer(body) ? body : (JSON.stringify(body, withMinusZero) ?? '')
     const headers = upgrade
       ? { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL }
       : { 'content-length': Buffer.byteLength(sent) }

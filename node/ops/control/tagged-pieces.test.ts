@@ -49,7 +49,7 @@ test.each([
   '{1:"a"}',
   '{"a":1,"b"}',
 ])('%s is no JSON, however it is cut', (text) => {
-  for (const size of SIZES) expect(() => parseTagged(Buffer.from(text), size)).toThrow(SyntaxError)
+  for (const size of SIZES) expect(() => parseTagged(Buffer.from(text), size)).toThrow('it is not JSON')
 })
 
 test.each(['{"$bytes":"AAAA*AAA"}', '{"$bytes":[1,2]}', '{"$Int8Array":[1,"2"]}', '{"$bytes":"AAAA","a":1}'])(
@@ -58,6 +58,39 @@ test.each(['{"$bytes":"AAAA*AAA"}', '{"$bytes":[1,2]}', '{"$Int8Array":[1,"2"]}'
     for (const size of SIZES) expect(() => parseTagged(Buffer.from(text), size)).toThrow(/"\$\w+" is/)
   },
 )
+
+test.each([
+  ['9007199254740993', 'more digits than a number can keep, at list[2].v.'],
+  ['{"$Float64Array":[1,2,3,1234567890123456789]}', 'can keep, at list[2].v.$Float64Array[3].'],
+  ['{"$Int16Array":[1,2,3,70000]}', 'cannot hold 70000, at list[2].v.$Int16Array[3].'],
+  ['{"$Uint8ClampedArray":[1,1.5]}', 'cannot hold 1.5, at list[2].v.$Uint8ClampedArray[1].'],
+  ['{"$Uint32Array":[{"$number":"NaN"}]}', 'cannot hold NaN'],
+  ['{"$Float32Array":[0.1,1e39]}', 'cannot hold 1e+39'],
+  ['{"$Float32Array":[1e-50]}', 'cannot hold 1e-50'],
+  ['{"$Float32Array":[123456790,16777217]}', 'cannot hold 16777217'],
+  ['{"$BigUint64Array":[{"$bigint":"-1"}]}', 'cannot hold -1'],
+  ['{"$bytes":"AA==AAAA"}', 'is wrong, at list[2].v.$bytes.'],
+  ['{"$set":[1,2,1]}', 'twice, at list[2].v.$set[2].'],
+  ['{"$map":[["a",1],["a",2]]}', 'twice, at list[2].v.$map[1].'],
+  ['{"$actor":["A","a",{"$bytes":""},1]}', 'is wrong, at list[2].v.$actor.'],
+  ['{"a b":1,"c":2,"a\\u0020b":3}', 'twice, at list[2].v["a b"].'],
+  ['{"__proto__":{}}', '__proto__, at list[2].v.__proto__.'],
+  ['{"$date":"2030-01-31T10:00:00.000001Z"}', 'finer than the milliseconds'],
+  ...['04.03.2030', '2030-02-30', 'sprint 12', '2030', '2030-01-31T10:00', '2016-12-31T23:59:60Z'].map(
+    (date) => [`{"$date":"${date}"}`, 'is wrong, at list[2].v.$date.'],
+  ),
+])('[json-arrives-as-written]: %s is refused with its place, however it is cut', (value, said) => {
+  const json = Buffer.from(`{"n":1,"list":[0,"text",{"v":${value}}]}`)
+  for (const size of SIZES) expect(() => parseTagged(json, size), `${size}`).toThrow(said)
+})
+
+test.each([
+  ['2030-01-31', '2030-01-31T00:00:00.000Z'],
+  ['2030-01-31 14:30:00.120000+01', '2030-01-31T13:30:00.120Z'],
+  ['+275760-09-13T00:00:00.000Z', '+275760-09-13T00:00:00.000Z'],
+])('the date %s is read', (text, iso) => {
+  expect(parseTagged(Buffer.from(`{"$date":"${text}"}`))).toEqual(new Date(iso))
+})
 
 test('one member of an object can stay in bytes', () => {
   const json = Buffer.from(' {"a": {"line": 1}, "line" : [1, "}"] }\n')

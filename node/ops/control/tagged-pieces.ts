@@ -1,12 +1,31 @@
-// Tagged JSON (tagged.ts) for values of any size. Small parts go through `JSON.stringify` and `JSON.parse`, and only the
+// Tagged JSON (tagged.ts) for values of any size. Small parts go through `JSON.stringify` and `readJson`, and only the
 // containers around them are written and read here. So no text has the whole value, and no list all numbers of a typed array.
 
 import { types } from 'node:util'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import { PIECE_BYTES, weigh } from '../../../checkpoint/records/pieces.ts'
-import { isList, isObject, isPlainText, type JsonRun, parseJson, runsIn, splitMember } from './json-bytes.ts'
-import { BINARY_TAGS, escapedKey, fromMembers, fromTagged, type TaggedMember, toTagged } from './tagged.ts'
+import { type JsonPath, KEY_TWICE, NOT_JSON, UnfitJson } from '../../api/read-json.ts'
+import {
+  checkDepth,
+  isList,
+  isObject,
+  isPlainText,
+  type JsonRun,
+  parseJson,
+  runsIn,
+  splitMember,
+} from './json-bytes.ts'
+import {
+  BINARY_TAGS,
+  escapedKey,
+  fromMembers,
+  fromPart,
+  fromTagged,
+  rethrowAt,
+  type TaggedMember,
+  toTagged,
+} from './tagged.ts'
 
 type Pieces = Generator<string, void>
 
@@ -89,32 +108,76 @@ function* joinedRuns<Item>(
   if (run.length > 0) yield comma + ofRun(run)
 }
 
-/** `fromTagged` for JSON without spaces around it, in parts of about `size` bytes. Throws BAD_INPUT or SyntaxError. */
+/** `fromTagged` for JSON without spaces around it, in parts of about `size` bytes. Throws UnfitJson. */
 export function parseTagged(json: Buffer, size = PIECE_BYTES): unknown {
+  try {
+    if (json.length > size) checkDepth(json)
+    return parsePart(json, size)
+  } catch (error) {
+    throw asUnfit(error)
+  }
+}
+
+const asUnfit = (error: unknown): unknown =>
+  error instanceof SyntaxError ? new UnfitJson({ ...NOT_JSON, path: [] }) : error
+
+function parsePart(json: Buffer, size: number): unknown {
   if (json.length <= size || !(isList(json) || isObject(json))) return fromTagged(parseJson(json))
   const runs = runsIn(json, size)
   if (isList(json))
     return runs.flatMap((run) =>
-      run.isSingle ? [parseTagged(run.json, size)] : fromTagged(parseJson(run.json, '[]')),
+      run.isSingle
+        ? [within([run.first], () => parsePart(run.json, size))]
+        : inRun(run, 0, () => fromTagged(parseJson(run.json, '[]'))),
     )
   const [tag, content] = runs.length === 1 && runs[0]!.isSingle ? splitMember(runs[0]!.json) : []
   const array = tag !== undefined && BINARY_TAGS.has(tag) ? parseBinary(tag, content!, size) : undefined
-  return array ?? fromMembers(runs.flatMap((run) => membersIn(run, size)))
+  if (array !== undefined) return array
+  const members = runs.flatMap((run) => membersIn(run, size))
+  // `readJson` has seen only the keys of one run at a time.
+  const keys = new Set<string>()
+  const [twice] = members.find(([key]) => keys.size === keys.add(key).size) ?? []
+  if (twice !== undefined) throw new UnfitJson({ ...KEY_TWICE, path: [twice] })
+  return fromMembers(members)
+}
+
+/** Reads the part of a value at `path`. */
+function within<Value>(path: JsonPath, read: () => Value): Value {
+  try {
+    return read()
+  } catch (error) {
+    return rethrowAt(asUnfit(error), ...path)
+  }
+}
+
+/** An error of `read` counts the items from the start of the run, in this `step` of its path. It gets their index in the list. */
+function inRun<Value>({ first }: JsonRun, step: number, read: () => Value): Value {
+  try {
+    return read()
+  } catch (error) {
+    if (!(error instanceof UnfitJson)) throw error
+    const path = error.fault.path.map((each, at) => (at === step ? Number(each) + first : each))
+    throw new UnfitJson({ ...error.fault, path, line: undefined })
+  }
 }
 
 function membersIn({ json, isSingle }: JsonRun, size: number): readonly TaggedMember[] {
-  if (!isSingle)
-    return Object.entries(parseJson(json, '{}') as object).map(([key, item]) => [key, fromTagged(item)])
+  if (!isSingle) return Object.entries(objectOf(json)).map(([key, item]) => [key, fromPart(item, key)])
   const [key, value] = splitMember(json)
-  return [[key, parseTagged(value, size)]]
+  objectOf(Buffer.from(`${JSON.stringify(key)}:0`)) // The key passes the same checks as those of a run.
+  return [[key, within([key], () => parsePart(value, size))]]
 }
+
+const objectOf = (members: Buffer): object => within([], () => parseJson(members, '{}') as object)
 
 /** Makes a typed array of each part of `content`, and joins those. Undefined if `content` cannot be cut. */
 function parseBinary(tag: string, content: Buffer, size: number): unknown {
   const parts: NodeJS.TypedArray[] = []
   const add = (part: unknown): number => parts.push(fromTagged({ [tag]: part }) as NodeJS.TypedArray)
-  if (isList(content)) for (const { json } of runsIn(content, size)) add(parseJson(json, '[]'))
-  else if (isPlainText(content))
+  const itemsOf = ({ json }: JsonRun): unknown => within([tag], () => parseJson(json, '[]'))
+  if (isList(content)) for (const run of runsIn(content, size)) inRun(run, 1, () => add(itemsOf(run)))
+  // Padding before the end would pass at the end of a part.
+  else if (isPlainText(content) && !content.subarray(0, -3).includes('='))
     for (let at = 1, end = content.length - 1; at < end; at += 4 * size)
       add(content.toString('latin1', at, Math.min(at + 4 * size, end)))
   const [first] = parts

@@ -5,7 +5,7 @@ import { types } from 'node:util'
 import { TYPED_ARRAYS } from '../../../checkpoint/cbor.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { contentOf, Reference, referentOf } from '../../../checkpoint/records/reference.ts'
-import { MeshError } from '../../api/errors.ts'
+import { digitsOf, type JsonPath, UnfitJson } from '../../api/read-json.ts'
 
 /** For any value that a state can have. docs/reference/cli.md lists the tags. */
 export function toTagged(value: unknown): unknown {
@@ -27,47 +27,114 @@ export function toTagged(value: unknown): unknown {
 
 export const escapedKey = (key: string): string => (key.startsWith('$') ? `$${key}` : key)
 
-const WRONG = Symbol('wrong')
 const isText = (value: unknown): value is string => typeof value === 'string'
 const isPair = (value: unknown): value is [unknown, unknown] => Array.isArray(value) && value.length === 2
 
-function bytesIn(text: unknown): Buffer | typeof WRONG {
+/** Thrown by the reader of a tag. `index`: the item of the content that is wrong. */
+function wrong(problem: string, advice: string, index?: number): never {
+  throw new UnfitJson({ kind: 'value', problem, advice, path: index === undefined ? [] : [index] })
+}
+const expected = (form: string): never => wrong('is wrong', `Write ${form}`)
+
+function bytesIn(text: unknown): Buffer {
   const bytes = Buffer.from(isText(text) ? text : '', 'base64')
-  return bytes.toString('base64') === text ? bytes : WRONG // Buffer.from skips what is no base64.
+  // Buffer.from skips what is no base64.
+  return bytes.toString('base64') === text ? bytes : expected('base64 with its padding, and without spaces')
 }
 
-/** For each tag, the value with that content. They return WRONG or throw for any other. */
+/** `new Date` would take 04.03.2030 for April, 30 February for March, and a time without a zone for that of this machine. */
+function dateIn(text: unknown): Date {
+  if (text === null) return new Date(Number.NaN)
+  const instant = isText(text) ? instantIn(text) : undefined
+  if (instant === undefined)
+    return expected('a day that exists, as "2030-01-31", or a time with its zone, as "2030-01-31T14:30:00Z"')
+  if (instant.epochNanoseconds % 1_000_000n !== 0n)
+    wrong('is finer than the milliseconds that a Date keeps', 'Round it, or store it as a string')
+  return new Date(instant.epochMilliseconds)
+}
+
+function instantIn(text: string): Temporal.Instant | undefined {
+  if (/:\d\d:60/.test(text)) return undefined // Temporal makes 59 of a leap second.
+  try {
+    return Temporal.Instant.from(/^([+-]\d\d)?\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00Z` : text)
+  } catch {
+    return undefined
+  }
+}
+
+/** `collection` was made of `keys`, and has dropped those that came twice. */
+function whole<Collection extends { readonly size: number }>(
+  collection: Collection,
+  keys: readonly unknown[],
+): Collection {
+  if (collection.size === keys.length) return collection
+  const seen = new Set<unknown>()
+  const index = keys.findIndex((key) => seen.size === seen.add(key).size)
+  return wrong('has the same entry twice', 'Remove one', index)
+}
+
+function mapIn(pairs: unknown): Map<unknown, unknown> {
+  if (!Array.isArray(pairs) || !pairs.every(isPair)) return expected('{"$map":[[key,value]]}')
+  const keys = pairs.map(([key]) => key)
+  return whole(new Map(pairs), keys)
+}
+
+function referenceIn(parts: unknown): Reference {
+  try {
+    if (Array.isArray(parts) && parts.length <= 3) return new Reference(referentOf(parts))
+  } catch {
+    // The error below has advice.
+  }
+  return expected('{"$actor":[type,name]}')
+}
+
+/** A typed array wraps and cuts what it is given, so each item is compared with what the array has made of it. */
+function typedArrayIn(TypedArray: new (buffer: ArrayBuffer) => ArrayBufferView, items: unknown): unknown {
+  if (!Array.isArray(items)) return expected('a list of numbers')
+  const array: (number | bigint)[] = Reflect.construct(TypedArray, [items.length])
+  const isWide = TypedArray.name.startsWith('Big')
+  const isRounding = TypedArray.name === 'Float32Array'
+  for (let at = 0; at < items.length; at++) {
+    const item = items[at]
+    if (typeof item !== (isWide ? 'bigint' : 'number'))
+      wrong('is given an item of another type', isWide ? 'Write {"$bigint":"1"}' : 'Write a number', at)
+    array[at] = item
+    if (array[at] === item || Object.is(array[at], item)) continue
+    if (!isRounding || !isNearestFloat(Number(array[at]), item))
+      wrong(`cannot hold ${item}`, 'Correct it, or choose a wider type', at)
+  }
+  return array
+}
+
+/** Whoever writes 0.1 into a Float32Array means the nearest float. Nobody means 0, Infinity, or another whole number. */
+function isNearestFloat(float: number, item: number): boolean {
+  if (float === 0 || !Number.isFinite(float)) return false
+  return !Number.isSafeInteger(item) || Number(float.toPrecision(digitsOf(String(item)).length)) === item
+}
+
+/** For each tag, the value with that content. They throw UnfitJson for any other. */
 const TAGS = new Map<string, (content: unknown) => unknown>([
-  ['$undefined', (flag) => (flag === true ? undefined : WRONG)],
-  ['$bigint', (text) => (isText(text) && /^-?\d+$/.test(text) ? BigInt(text) : WRONG)],
-  ['$number', (text) => (isText(text) && /^(NaN|-?Infinity|-0)$/.test(text) ? Number(text) : WRONG)],
+  ['$undefined', (flag) => (flag === true ? undefined : expected('{"$undefined":true}'))],
   [
-    '$date',
+    '$bigint',
+    (text) => (isText(text) && /^-?\d+$/.test(text) ? BigInt(text) : expected('{"$bigint":"123"}')),
+  ],
+  [
+    '$number',
     (text) =>
-      text === null
-        ? new Date(Number.NaN)
-        : isText(text) && Number.isFinite(Date.parse(text))
-          ? new Date(text)
-          : WRONG,
+      isText(text) && /^(NaN|-?Infinity|-0)$/.test(text)
+        ? Number(text)
+        : expected('"NaN", "Infinity", "-Infinity" or "-0"'),
   ],
-  ['$map', (pairs) => (Array.isArray(pairs) && pairs.every(isPair) ? new Map(pairs) : WRONG)],
-  ['$set', (items) => (Array.isArray(items) ? new Set(items) : WRONG)],
-  ['$actor', (parts) => (Array.isArray(parts) ? new Reference(referentOf(parts)) : WRONG)],
+  ['$date', dateIn],
+  ['$map', mapIn],
+  ['$set', (items) => (Array.isArray(items) ? whole(new Set(items), items) : expected('{"$set":[1,2]}'))],
+  ['$actor', referenceIn],
   ['$Buffer', bytesIn],
-  [
-    '$bytes',
-    (text) => {
-      const bytes = bytesIn(text)
-      return bytes === WRONG ? WRONG : new Uint8Array(bytes)
-    },
-  ],
+  ['$bytes', (text) => new Uint8Array(bytesIn(text))],
 ])
 for (const TypedArray of TYPED_ARRAYS.values())
-  TAGS.set(`$${TypedArray.name}`, (items) =>
-    Array.isArray(items) && items.every((item) => typeof item === 'number' || typeof item === 'bigint')
-      ? Reflect.construct(TypedArray, [items])
-      : WRONG,
-  )
+  TAGS.set(`$${TypedArray.name}`, (items) => typedArrayIn(TypedArray, items))
 
 /** The tags of typed arrays. */
 export const BINARY_TAGS: ReadonlySet<string> = new Set([
@@ -78,32 +145,44 @@ export const BINARY_TAGS: ReadonlySet<string> = new Set([
 
 export type TaggedMember = readonly [key: string, value: unknown]
 
-/** The way back. A reference can be stored or sent, but not called. Throws BAD_INPUT. */
+/** Rethrows an error of the part of a value at `path`, so that it names its place in the whole. */
+export function rethrowAt(error: unknown, ...path: JsonPath): never {
+  if (!(error instanceof UnfitJson)) throw error
+  throw new UnfitJson({ ...error.fault, path: [...path, ...error.fault.path], line: undefined })
+}
+
+/** The way back, for what `readJson` has returned. A reference can be stored or sent, but not called. Throws UnfitJson. */
 export function fromTagged(json: unknown): unknown {
   if (typeof json !== 'object' || json === null) return json
-  if (Array.isArray(json)) return json.map(fromTagged)
-  return fromMembers(Object.entries(json).map(([key, item]) => [key, fromTagged(item)]))
+  if (Array.isArray(json)) return json.map(fromPart)
+  return fromMembers(Object.entries(json).map(([key, item]) => [key, fromPart(item, key)]))
+}
+
+/** The same for the item or member `step` of a value. */
+export function fromPart(json: unknown, step: string | number): unknown {
+  try {
+    return fromTagged(json)
+  } catch (error) {
+    return rethrowAt(error, step)
+  }
 }
 
 /** The value of an object in tagged JSON. `members` have their keys as written, and their values read already. */
 export function fromMembers(members: readonly TaggedMember[]): unknown {
-  const [tag, content] = members.find(([key]) => /^\$(?!\$)/.test(key)) ?? []
+  const [tag, content] = members.find(([key]) => key[0] === '$' && key[1] !== '$') ?? []
   if (tag === undefined)
-    return Object.fromEntries(members.map(([key, item]) => [key.replace(/^\$/, ''), item]))
+    return Object.fromEntries(members.map(([key, item]) => [key[0] === '$' ? key.slice(1) : key, item]))
   const read = TAGS.get(tag)
   if (read === undefined || members.length > 1)
-    throw new MeshError(
-      'BAD_INPUT',
-      `"${tag}" is not a tag, or not alone in its object. For a key of that name, write "$${tag}"`,
+    return wrong(
+      `"${tag}" is not a tag, or not alone in its object`,
+      `For a key of that name, write "$${tag}"`,
     )
   try {
-    const value = read(content)
-    if (value !== WRONG) return value
-  } catch {
-    // The error below says more.
+    return read(content)
+  } catch (error) {
+    if (!(error instanceof UnfitJson)) throw error
+    const { problem, path } = error.fault
+    throw new UnfitJson({ ...error.fault, problem: `a "${tag}" ${problem}`, path: [tag, ...path] })
   }
-  throw new MeshError(
-    'BAD_INPUT',
-    `the content of a "${tag}" is wrong. Write it as "mesh export" does, such as {"$date":"2030-01-31"} or {"$map":[[key,value]]}`,
-  )
 }

@@ -21,6 +21,7 @@ import { outlastBalancers } from '../../net/http/idle-connections.ts'
 import type { ControlRoute } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
 import { ControlError, errorToWire, MAX_BODY_BYTES, tooLargeRequest } from '../control/wire.ts'
+import { withTypedValues } from './typed-values.ts'
 
 export interface DashOptions {
   /** The data directory of the node, which must serve its control socket. */
@@ -134,7 +135,7 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
         error: { code: 'UNKNOWN_ROUTE', message: `the page cannot ask for ${route}` },
       })
     try {
-      const body = await bodyOf(request)
+      const body = withTypedValues(route, await bodyOf(request))
       if (route === ACTOR_WATCH_ROUTE) return await passWatch(body, response)
       if (CHANGES.has(route)) changed(inWords(path, body, request.socket.remoteAddress))
       sendJson(response, 200, await node.send(route, body, ANSWER_MS))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { colliding } from '../../../checkpoint/test-support/colliding.ts'
-import { decodeSession, decodeValue } from './decode.ts'
+import { decodeSession, decodeText, decodeValue } from './decode.ts'
 import { encodeValue } from './encode.ts'
 import { RequestRefused } from './problems.ts'
 import { encodeBody } from './protocol.ts'
@@ -39,7 +39,12 @@ test.each([
 })
 
 test('JSON with the key __proto__ is refused, however that is spelled', () => {
-  expect(() => decodeValue('[{"a":{"\\u005f_proto__":{}}}]', 'json', 1000)).toThrow('No key may be __proto__')
+  expect(() => decodeValue('[{"a":{"\\u005f_proto__":{}}}]', 'json', 1000)).toThrow('no key may be __proto__')
+})
+
+test('[json-arrives-as-written]: plain JSON is refused with its line and place, and may be UTF-16', () => {
+  expect(() => decodeValue('[\n{"id":1234567890123456789}]', 'json', 1000)).toThrow(/Line 2: .* at \[0\]\.id/)
+  expect(decodeText(Buffer.from('\ufeff["é"]', 'utf16le'))).toBe('["é"]')
 })
 
 test('rich values survive devalue, and have a form in JSON', () => {

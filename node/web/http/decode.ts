@@ -4,6 +4,8 @@
 import { unflatten } from 'devalue'
 import { COLLIDING, collide } from '../../../checkpoint/collisions.ts'
 import { count, object, optional, text, variants, where } from '../../../checkpoint/shapes.ts'
+import { decoderFor } from '../../../checkpoint/text.ts'
+import { readJson, UnfitJson } from '../../api/read-json.ts'
 import type { CallSession } from '../../kernel/call/internal-options.ts'
 import { hasHeapFor } from '../../ports/heap.ts'
 import { gatewayFull, RequestRefused } from './problems.ts'
@@ -53,9 +55,17 @@ function attempt<Value>(read: () => Value, detail: string): Value {
   }
 }
 
-const utf8 = new TextDecoder('utf-8', { fatal: true })
+export const decodeText = (bytes: Uint8Array): string =>
+  attempt(() => decoderFor(bytes).decode(bytes), 'Send UTF-8.')
 
-export const decodeText = (bytes: Uint8Array): string => attempt(() => utf8.decode(bytes), 'Send UTF-8.')
+function plainJsonIn(body: string): unknown {
+  try {
+    return readJson(body)
+  } catch (error) {
+    if (!(error instanceof UnfitJson)) throw error
+    throw error.code === 'TOO_LARGE' ? tooDeep() : bad(`Line ${error.fault.line}: ${error.message}.`)
+  }
+}
 
 /** The members of each Set, and the keys and values of each Map in turn. They are put in once they have been checked. */
 type CollectionContents = Map<object, unknown[]>
@@ -67,14 +77,13 @@ export function decodeValue(
   maxBytes: number,
 ): { readonly value: unknown; readonly bytes: number } {
   if (!hasHeapFor(body.length * MOST_PER_CHARACTER)) throw gatewayFull() // [full-heap-admits-nothing-large]
-  const json: unknown = attempt(() => JSON.parse(body), 'This is not valid JSON.')
   const contents: CollectionContents = new Map()
   const maxValues = body.length * VALUES_PER_CHARACTER
   const maxSlots = Math.min(maxBytes, 8 * maxValues) + MAX_SLOT
   const value =
     encoding === 'json'
-      ? json
-      : attempt(() => ofTable(json, contents, maxSlots), 'This was not written by devalue.')
+      ? plainJsonIn(body)
+      : attempt(() => ofTable(JSON.parse(body), contents, maxSlots), 'This was not written by devalue.')
   const bytes = checkPlain(value, contents, { maxValues, maxBytes, maxSlots })
   return { value, bytes: Math.max(bytes, body.length) }
 }

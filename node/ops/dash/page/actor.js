@@ -108,14 +108,10 @@ function CallForm({ type, name, setAsked, done }) {
   const call = async (method, args) => {
     setOutcome({ text: 'The call is under way.' })
     try {
-      const list = JSON.parse(`[${args}]`)
-      const { result } = await ask('call', { type, name, method, args: list })
+      const { result } = await ask('call', { type, name, method, args })
       setOutcome({ text: result === undefined ? 'It returned nothing.' : JSON.stringify(result, null, 2) })
     } catch (error) {
-      const text =
-        error instanceof SyntaxError
-          ? 'The arguments are not JSON. Write for example: 5, "blue"'
-          : `${error.message}${error.className && error.actor !== `${type}/${name}` ? ` (thrown in ${error.actor})` : ''}`
+      const text = `${error.message}${error.className && error.actor !== `${type}/${name}` ? ` (thrown in ${error.actor})` : ''}`
       setOutcome({ text, isBad: true })
     }
     done()

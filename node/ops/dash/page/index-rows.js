@@ -4,22 +4,10 @@ import { html } from './html.js'
 import { ask } from './mesh.js'
 import { plural, sentence } from './words.js'
 
-/** `ada, 7, "7"`: each part is JSON, or else a text. */
-function partsOf(text) {
-  const words = (text.match(/(?:"(?:\\.|[^"\\])*"|[^,])+/g) ?? []).map((word) => word.trim())
-  return words.filter(Boolean).map((word) => {
-    try {
-      return JSON.parse(word)
-    } catch {
-      return word
-    }
-  })
-}
-
 export async function findRows({ type, index, prefix, ...page }) {
   const status = await ask('index/status', { type, index })
   if (!status.ready) return { status }
-  const { rows, columns, next } = await ask('index/page', { type, index, prefix: partsOf(prefix), ...page })
+  const { rows, columns, next } = await ask('index/page', { type, index, prefix, ...page })
   return { status, actors: rows.map(({ name }) => ({ type, name })), columns, next }
 }
 

@@ -1,0 +1,52 @@
+// The entries of one .env file. dotenv reads each name and value.
+//
+// - [env-loses-nothing] dotenv skips a line that it does not understand, ends a value at any `#`, and does not say which quotes
+//   a value had. So it gets one entry at a time, and an entry that it would drop or cut is an error.
+
+import { parse } from 'dotenv'
+import { MeshError } from '../api/errors.ts'
+
+export interface EnvEntry {
+  readonly name: string
+  /** Without its quotes. `$NAME` is not replaced yet. */
+  readonly value: string
+  /** It was in single quotes. */
+  readonly isLiteral: boolean
+  /** The file and the line, for errors. */
+  readonly place: string
+}
+
+/** A line, or the lines up to the quote that closes its value. */
+const ENTRY =
+  /(?:[^\n=:#]*[=:][^\S\n]*(?<quote>['"`])(?:\\\k<quote>|(?!\k<quote>).)*\k<quote>(?=[^\S\n]*[#\n]))?[^\n]*\n/gs
+
+/** Throws BAD_INPUT [env-loses-nothing]. No error quotes a value, which may be secret. */
+export function entriesIn(text: string, file: string): readonly EnvEntry[] {
+  const entries: EnvEntry[] = []
+  let line = 1
+  for (const { 0: source, groups } of `${text}\n`.replace(/\r\n?/g, '\n').matchAll(ENTRY)) {
+    const place = `${file}, line ${line}`
+    line += source.split('\n').length - 1
+    if (/^\s*(#|$)/.test(source)) continue
+    const [name, value] = Object.entries(parse(source))[0] ?? []
+    if (name === undefined || value === undefined)
+      throw wrongEntry(place, 'this is no setting. Write NAME=value, or put # before a comment')
+    const quote = groups?.['quote']
+    const written = source.replace(/^[^=:]*[=:]/, '')
+    if (quote === undefined && /^[^#]*(?<!\s)#/.test(written))
+      throw wrongEntry(
+        place,
+        `a # would cut off the value of ${name}. Put the value in single quotes, or a space before a comment`,
+      )
+    if (quote === undefined && /^\s*['"`]/.test(written))
+      throw wrongEntry(
+        place,
+        `the value of ${name} begins with a quote, but does not end with it. Close the quote, or put the whole value in another kind of quotes`,
+      )
+    entries.push({ name, value, isLiteral: quote === "'", place })
+  }
+  return entries
+}
+
+export const wrongEntry = (place: string, why: string): MeshError =>
+  new MeshError('BAD_INPUT', `${place}: ${why}`)
