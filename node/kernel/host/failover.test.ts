@@ -124,19 +124,15 @@ describe('failover', () => {
       cutOff.ref(Counter, 'x').get(),
       cutOff.ref(Counter, 'x').peek(),
       cutOff.ref(Counter, 'x').failAfter(1),
-    ].map((call) =>
-      call.then(
-        () => 'answered',
-        () => 'failed',
-      ),
-    )
+    ].map((call) => call.catch(() => 'failed'))
     let settled = 0
     for (const outcome of outcomes) void outcome.then(() => settled++)
     expect(await mesh.await(other(mesh, host).runtime.ref(Counter, 'x').increment(1))).toBe(2)
     expect(settled).toBe(0)
     mesh.network.heal()
     // The cut-off peer is fenced. Its calls have IDs of its dead boot, so they are refused or time out.
-    expect(await mesh.await(Promise.all(outcomes))).toEqual(['failed', 'failed', 'failed', 'failed'])
+    // Only the declared read asks again, and gets the successor's state [read-survives-fencing].
+    expect(await mesh.await(Promise.all(outcomes))).toEqual(['failed', 'failed', 2, 'failed'])
     expect(await mesh.await(mesh.node(host).runtime.ref(Counter, 'x').get())).toBe(2)
   })
 
