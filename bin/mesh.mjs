@@ -15,6 +15,9 @@ try {
   tooOld = error.message
 }
 
+// An error that cannot be printed keeps its exit code.
+process.stderr.on('error', () => {})
+
 if (tooOld !== '') {
   process.stderr.write(`mesh: ${tooOld}\n`)
   process.exitCode = 9

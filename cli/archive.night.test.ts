@@ -109,7 +109,7 @@ test('a restore says which moment it got, and its advice for taking the archive 
   const soon = iso(Date.now() + 30_000)
   const late = await takeOver(soon)
   expect(late.out).toMatch(new RegExp(`That is .+ before ${soon}`))
-  expect(late.out).toContain(`--actors <module> --archive ${archive}\n`)
+  expect(late.out).toContain(`--archive ${archive} --actors <module>\n`)
   rmSync(join(archive, 'leases'), { recursive: true }) // That mesh never starts, and its lease would take 20 s to expire.
   const asJson = await cli(['restore', archive, '--json', '--data-dir', tempDir()], { isTty: true })
   expect(JSON.parse(asJson.out)).toMatchObject({ actors: 1 })

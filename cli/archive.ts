@@ -1,6 +1,6 @@
 // `mesh archive`: shows the continuous backup, verifies it, and lets a mesh go on at the address of a former one.
 
-import { isAbsolute } from 'node:path'
+import { isInBucket } from '../checkpoint/archive/address.ts'
 import type { ArchiveVerified, VerifiedTimeline } from '../node/api/archive.ts'
 import { verifyArchive } from '../node/on-demand.ts'
 import {
@@ -11,9 +11,9 @@ import {
   lacksLine,
   readerKeyOf,
   size,
-  sourceOf,
   withProgress,
 } from './helpers/archive-text.ts'
+import { withSource } from './helpers/backup-files.ts'
 import { argument, type CommandRun, type CommandSpec } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -28,7 +28,7 @@ const verifyCommand: CommandSpec = {
   usage: 'verify [address]',
   summary: 'Read a whole archive or backup file, and list its bad objects.',
   details:
-    'Without an address, the running peer reads its own archive, and the mesh uploads again what is damaged and still in use. With a directory, s3://bucket/prefix or a backup file, no mesh is needed. It exits with 1 if an object is missing, damaged or forged.',
+    'Without an address, the running peer reads its own archive, and the mesh uploads again what is damaged and still in use. With a directory, s3://bucket/prefix or a backup file (- is standard input), no mesh is needed. It exits with 1 if an object is missing, damaged or forged.',
   options: (command) => {
     command.option(
       '--key-file <file>',
@@ -43,7 +43,10 @@ const verifyCommand: CommandSpec = {
       throw new UsageError('the running node uses its own key. Leave --key-file out, or give an address')
     const verified = await withProgress(run, 'verifying', (onProgress) =>
       isGiven
-        ? verifyArchive({ url: sourceOf(run, address), ...readerKeyOf(run) }, { onProgress })
+        ? withSource(run, address, async (url, name) => ({
+            ...(await verifyArchive({ url, ...readerKeyOf(run) }, { onProgress })),
+            address: name,
+          }))
         : run.services.control(dataDir).verifyArchive(onProgress),
     )
     run.print(verified, () => verifiedText(verified, !isGiven))
@@ -110,7 +113,7 @@ async function show(run: CommandRun): Promise<ExitCode> {
         ...(retentionDays === undefined ? [] : [['  kept for', count(retentionDays, 'day')] as const]),
         ['archiver', `${archiver}${timeline === undefined ? '' : `, in timeline ${timeline}`}`],
         ...(problem === undefined ? [] : [['problem', problem] as const]),
-      ]) + (isAbsolute(address) && members > 1 ? wrap(note, '  ', '') : ''),
+      ]) + (!isInBucket(address) && members > 1 ? wrap(note, '  ', '') : ''),
   )
   return problem === undefined ? EXIT.ok : EXIT.failed
 }

@@ -94,7 +94,7 @@ test('a node that cannot cancel is not said to have cancelled', async () => {
   call.signal()
   expect(await call.exit).toBe(130)
   expect(call.err()).toMatch(/^mesh: A\/a.m could not be cancelled, and may go on: .*older release/)
-  expect(call.err()).toContain(`mesh explain --data-dir ${dataDir} A/a`)
+  expect(call.err()).toContain(`mesh explain A/a --data-dir ${dataDir}`)
 })
 
 test('a long method is sent, watched, stopped by a restart, and continued by a retry', async () => {
@@ -152,7 +152,6 @@ test('a restart goes on waiting for a computation, but not for a method that han
 })
 
 test.each([
-  ['backup a.backup', 'POST /v1/backup', 'goes on with the backup'],
   ['leave', 'POST /v1/leave', 'still hands its actors over'],
   ['members remove shop-2 --yes', 'POST /v1/remove', 'removal goes on'],
   ['actors erase', 'POST /v1/erase', 'mesh actors erase --check'],

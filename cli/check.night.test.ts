@@ -359,23 +359,6 @@ test('a peer without the class does not pass its indexes off as new', async () =
   expect((await cli([...argv, '--old', argv[1]!])).code).toBe(0)
 })
 
-test('a node that cannot see the temporary directory gets advice that works', async () => {
-  const { node, mesh } = await stage()
-  onTestFinished(() => void vi.unstubAllEnvs())
-  const unshared = tempDir()
-  const hiding = moduleWith(`
-    import { rmSync } from 'node:fs'
-    rmSync(${JSON.stringify(unshared)}, { recursive: true })
-    ${account()}`)
-  vi.stubEnv('TMPDIR', unshared)
-  const { code, err } = await cli(['check', hiding, '--data-dir', node.dataDir])
-  expect(code).toBe(2)
-  expect(err).toMatch(/ENOENT.*Set TMPDIR to .* its data directory/)
-
-  vi.stubEnv('TMPDIR', node.dataDir)
-  expect((await mesh(account())).code).toBe(0)
-})
-
 test('the real command checks a mesh whose archive has a key, bounds its report, and leaves no file', async () => {
   const key = '7'.repeat(64)
   const { node } = await stage({ archive: { url: tempDir(), key } })

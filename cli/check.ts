@@ -1,16 +1,13 @@
 // `mesh check`: tries a release on all states, and changes nothing. The states always come from a backup: a running mesh
-// writes a temporary one. Then the old release says which rows it makes of them, and the new one is tried.
+// sends a temporary one. Then the old release says which rows it makes of them, and the new one is tried.
 
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { typeOfActor } from '../mesh/ids.ts'
-import type { Outline } from '../node/modules/release-check/index.ts'
 import { Findings } from '../node/modules/release-check/index.ts'
-import { ControlError } from '../node/ops/control/wire.ts'
-import { refuseOtherOwner } from '../node/peer/directory/ownership.ts'
+import type { RequestOf } from '../node/ops/control/routes.ts'
 import { type KeyOptions, readerKeyOf } from './helpers/archive-text.ts'
+import { receiveBackup, withSource, withSourceAtNode, withTemporaryFolder } from './helpers/backup-files.ts'
 import { checkText } from './helpers/check-text.ts'
 import { ReleaseThread, type StatesToTry } from './helpers/check-thread.ts'
 import { argument, type CommandRun, type CommandSpec, collect } from './helpers/command.ts'
@@ -38,7 +35,10 @@ It names the states that would fail, duplicates of unique values, and stored wor
 It exits with ${EXIT.unfit} if it has found problems. Any other code but 0 means that it could not check.`,
   options: (command) => {
     command
-      .option('--backup <file>', 'take the states from this backup; no node needs to run')
+      .option(
+        '--backup <file>',
+        'take the states from this backup (- is standard input); no node needs to run',
+      )
       .option('--old <module>', 'the release to compare index rows with (default: that of the running node)')
       .option('--type <type>', 'check only this type; repeatable', collect)
       .option('--key-file <file>', 'with --backup: a file with its key (default: MESH_ARCHIVE_KEY_FILE)')
@@ -49,22 +49,13 @@ It exits with ${EXIT.unfit} if it has found problems. Any other code but 0 means
       )
   },
   async run(run) {
-    const directory = mkdtempSync(join(tmpdir(), 'mesh-check-'))
     const threads: ReleaseThread[] = []
-    const cleanUp = (): void => {
-      for (const thread of threads) thread.end()
-      rmSync(directory, { recursive: true, force: true })
-    }
-    const unlisten = run.io.onSignal(() => {
-      cleanUp()
-      run.io.exit(EXIT.interrupted)
-    })
-    try {
-      return await check(run, directory, (...module) => threads[threads.push(threadFor(run, ...module)) - 1]!)
-    } finally {
-      unlisten()
-      cleanUp()
-    }
+    const start: StartRelease = (...module) => threads[threads.push(threadFor(run, ...module)) - 1]!
+    return withTemporaryFolder(run, (directory) =>
+      check(run, directory, start).finally(() => {
+        for (const thread of threads) thread.end()
+      }),
+    )
   },
 }
 
@@ -89,19 +80,43 @@ async function check(run: CommandRun, directory: string, start: StartRelease): P
   const unknown = only.find((wanted) => !outline.some(({ type }) => type === wanted))
   if (unknown !== undefined) throw new UsageError(`--type: ${module} has no class ${unknown}`)
 
-  const states =
-    backup === undefined
-      ? await backUp(run, directory)
-      : { url: resolve(run.io.cwd, backup), ...readerKeyOf(run) }
   const findings = new Findings(outline)
   const types = outline.map(({ type }) => type)
-  if (old !== undefined)
-    await tryOldRelease(start(old, '--old', types), { backup: states, directory }, findings)
-  if (backup === undefined)
-    await askRunningNode(run, states, old === undefined ? outline : undefined, findings)
+  const compareWithOld = async (states: Backup): Promise<void> => {
+    if (old !== undefined)
+      await tryOldRelease(start(old, '--old', types), { backup: states, directory }, findings)
+  }
+  if (backup !== undefined)
+    return withSource(run, backup, async (url) => {
+      const states = { url, ...readerKeyOf(run) }
+      await compareWithOld(states)
+      return tryRelease(run, release, { backup: states, directory }, findings)
+    })
 
+  // The key is never stored, so the file is of no use if a killed command leaves it behind.
+  const key = randomBytes(32).toString('hex')
+  const states = { url: join(directory, 'states.mesh'), key }
+  const { isWrittenByNode } = await receiveBackup(run, states.url, {
+    key,
+    elsewhere: 'Set TMPDIR to a folder',
+  })
+  await compareWithOld(states)
+  const indexed =
+    old === undefined ? outline.flatMap(({ type, indexes }) => (indexes.length > 0 ? type : [])) : []
+  const ask = (file: string) => askRunningNode(run, { file, key, types: indexed }, findings)
+  // The node reads the file only for the rows of indexes.
+  await (isWrittenByNode || indexed.length === 0 ? ask(states.url) : withSourceAtNode(run, states.url, ask))
+  return tryRelease(run, release, { backup: states, directory }, findings)
+}
+
+async function tryRelease(
+  run: CommandRun,
+  release: ReleaseThread,
+  states: StatesToTry,
+  findings: Findings,
+): Promise<ExitCode> {
   let at: number | undefined
-  const crash = await release.try({ backup: states, directory }, (message) => {
+  const crash = await release.try(states, (message) => {
     if (message.t === 'tried') findings.addTrial(message.trial)
     if (message.t !== 'head') return
     at = message.at
@@ -110,30 +125,13 @@ async function check(run: CommandRun, directory: string, start: StartRelease): P
   if (crash !== undefined) {
     const { actor, why } = crash
     findings.add(
-      { kind: 'crash', subject: actor ? typeOfActor(actor) : module, why: `the release ${why}` },
+      { kind: 'crash', subject: actor ? typeOfActor(actor) : argument(run, 0), why: `the release ${why}` },
       actor,
     )
   }
   const report = findings.report()
   run.print({ ...report, at }, () => checkText(report, at))
   return report.ok ? EXIT.ok : EXIT.unfit
-}
-
-/** The key is never stored, so the file is of no use if a killed command leaves it behind. */
-async function backUp(run: CommandRun, directory: string): Promise<Backup> {
-  const [file, key] = [join(directory, 'states.mesh'), randomBytes(32).toString('hex')]
-  const { dataDir } = run.options()
-  await refuseOtherOwner(resolve(run.io.cwd, dataDir)) // Its peer could not write into `directory`.
-  try {
-    await run.services.control(dataDir).send('POST /v1/backup', { file, key })
-  } catch (error) {
-    // In a container or under systemd, the node has a temporary directory of its own.
-    if (!(error instanceof ControlError) || error.code !== 'BAD_INPUT') throw error
-    throw new UsageError(
-      `${error.message}. Set TMPDIR to a folder with room that the node sees too, such as its data directory`,
-    )
-  }
-  return { url: file, key }
 }
 
 async function tryOldRelease(old: ReleaseThread, states: StatesToTry, findings: Findings): Promise<void> {
@@ -152,17 +150,16 @@ async function tryOldRelease(old: ReleaseThread, states: StatesToTry, findings: 
     )
 }
 
-/** For the migrations that it knows of, and for its rows of the indexes in `compared`. */
+/** For the migrations that it knows of and, without --old, for its release and its rows of the indexes. */
 function askRunningNode(
   run: CommandRun,
-  { url: file, key }: Backup,
-  compared: Outline | undefined,
+  request: RequestOf<'POST /v1/rows'>,
   findings: Findings,
-) {
-  const types = compared?.flatMap(({ type, indexes }) => (indexes.length > 0 ? type : [])) ?? []
-  return run.services.control(run.options().dataDir).follow('POST /v1/rows', { file, key, types }, (line) => {
+): Promise<void> {
+  const { dataDir, old } = run.options<Options>()
+  return run.services.control(dataDir).follow('POST /v1/rows', request, (line) => {
     if ('actor' in line) return findings.addOldRows(line.actor, line.rows)
-    if (compared !== undefined) findings.addOldRelease(line.outline)
+    if (old === undefined) findings.addOldRelease(line.outline)
     for (const { type, version } of line.migrating) findings.addMigration(type, version)
   })
 }

@@ -1,7 +1,7 @@
 // Runs every command against a fake node over a real control socket, and checks its output, exit codes and errors.
 
-import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { readdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { PeerMetrics } from '../node/api/metrics.ts'
 import { loadCommands } from './commands.ts'
@@ -335,16 +335,12 @@ test('restore without a backup changes nothing', async () => {
   expect(full).toMatchObject({ code: 4, err: expect.stringContaining('is not empty') })
 })
 
-test('backup, and one actor restored from it', async () => {
+test('one actor is restored from a file that the node sees too, without a copy', async () => {
   const node = await fakeNode()
-  expect((await cli(['backup', 'a.backup'], { node, cwd: '/backups' })).out).toBe(
-    '/backups/a.backup: 2 actors as of 1970-01-01T00:00:00.000Z, 1000 bytes\n',
-  )
-  await cli(['actors', 'restore', 'Counter/a', '--source', 'a.backup', '-y'], { node, cwd: '/backups' })
-  expect(node.asked).toEqual([
-    'backup /backups/a.backup',
-    'restore Counter {"name":"a","source":{"url":"/backups/a.backup"}}',
-  ])
+  const url = join(tempDir(), 'a.backup')
+  writeFileSync(url, '')
+  await cli(['actors', 'restore', 'Counter/a', '--source', 'a.backup', '-y'], { node, cwd: dirname(url) })
+  expect(node.asked).toEqual([`restore Counter ${JSON.stringify({ name: 'a', source: { url } })}`])
 })
 
 test.each([

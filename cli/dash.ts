@@ -25,6 +25,7 @@ export const dashCommand: CommandSpec = {
   async run(run) {
     const { dataDir, port } = run.options<Options>()
     await run.services.control(dataDir).send('GET /v1/status') // Says what to do if no node is running.
+    run.io.useAsLog()
     const over = new AbortController()
     const ignore = run.io.onSignal(() => over.abort())
     const page = await serveDash({ dataDir, port, changed: (text) => run.io.err(`${text}\n`) })

@@ -19,13 +19,20 @@ import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { type CliServices, guarded, type Io, processIo } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
 import { parseAndRun } from './helpers/program.ts'
+import { OutputError } from './helpers/standard-output.ts'
 
 /** Long enough to write the rest of the output. */
 const EXIT_GRACE_MS = 1_000
 
 const realServices: CliServices = {
   createNode: (options) => createNode({ ...options, transports: [webSocketsOnDemand()] }),
-  control: (dataDir) => new ControlClient(dataDir, sayWaiting),
+  control: (dataDir) => new ControlClient(dataDir, sayWaiting, isHeld),
+}
+
+/** The lock needs a native module, so it is loaded only once no node has answered. */
+async function isHeld(dataDir: string): Promise<boolean> {
+  const { isLocked, lastHolderOf } = await import('../node/peer/directory/holder-lock.ts')
+  return (await lastHolderOf(dataDir)) !== undefined && isLocked(dataDir)
 }
 
 /** Any invite may name a WebSocket. The transport is loaded together with libp2p, which a peer alone does not need. */
@@ -44,21 +51,31 @@ function sayWaiting(): void {
 
 /** Called by bin/mesh.mjs. Sets the process's exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EPIPE') process.exit(EXIT.ok) // `mesh actors | head`
-    throw error
-  })
   // The title replaces the arguments in the process list.
   if (argv.some((argument) => /^--invite(=|$)/.test(argument))) process.title = 'mesh node'
   if (argv[0] === 'dev') process.env['NODE_ENV'] ||= 'development'
-  process.exitCode = loadSettings(argv) ?? (await run(argv, processIo(), realServices))
+  process.exitCode = loadSettings(argv) ?? (await runToLastByte(argv))
   // The request that nobody waits for any more is still open.
-  if (process.exitCode === EXIT.interrupted)
-    process.stdout.write('', () => process.stderr.write('', () => process.exit()))
+  if (process.exitCode === EXIT.interrupted) process.stderr.write('', () => process.exit())
   // Normally nothing is open any more. If a closed node left something behind, the command must still end.
   setTimeout(() => exitNow(), EXIT_GRACE_MS).unref()
   // Faster than a natural exit, which tears down the heap first.
   process.once('beforeExit', () => process.exit())
+}
+
+/** If stdout has failed, the process ends with the code for that, whatever the command has made of it. */
+function ioOf(argv: readonly string[]): Io {
+  const io = processIo((code, failure) =>
+    exitNow(failure ? report(failure, guarded(io), flagsIn(argv)) : code),
+  )
+  return io
+}
+
+async function runToLastByte(argv: readonly string[]): Promise<ExitCode> {
+  const io = ioOf(argv)
+  const code = await run(argv, io, realServices)
+  await io.flushed().catch(() => io.exit(code))
+  return code
 }
 
 /** Every command reads the files that `mesh node` reads, or it would look for another peer. Returns an exit code if one is wrong. */
@@ -68,7 +85,7 @@ function loadSettings(argv: readonly string[]): ExitCode | undefined {
     if (argv[0] !== 'init') loadEnvFiles('.', process.env['NODE_ENV'] || 'production')
     return undefined
   } catch (error) {
-    return report(error, guarded(processIo()), flagsIn(argv))
+    return report(error, guarded(ioOf(argv)), flagsIn(argv))
   }
 }
 
@@ -84,7 +101,7 @@ export async function run(argv: readonly string[], terminal: Io, services: CliSe
     const dataDir = dataDirIn(io.env)
     return await parseAndRun(argv, await loadCommands(argv[0]), { io, services, dataDir })
   } catch (error) {
-    return report(error, io, flagsIn(argv))
+    return error instanceof OutputError ? EXIT.failed : report(error, io, flagsIn(argv)) // `ioOf` reports that one.
   }
 }
 
@@ -94,6 +111,7 @@ function report(
   flags: { readonly verbose: boolean; readonly json: boolean },
 ): ExitCode {
   const view = viewError(error)
+  if (error instanceof OutputError && error.code === 'OUTPUT_CLOSED') return exitCodeOf(error.code) // `mesh actors | head` needs no message.
   // The message of a method's own error is printed unchanged.
   const line = flags.verbose || view.thrown ? view.line : withNames(view.line, shortId)
   const { code, executed, actor } = view

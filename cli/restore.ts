@@ -1,7 +1,6 @@
 // `mesh restore`: makes a new mesh from a moment of an archive, or from a backup file.
 
 import { statSync } from 'node:fs'
-import { checkAddress } from '../checkpoint/archive/address.ts'
 import type { RestoreOutcome } from '../node/api/admin.ts'
 import { commandLine } from '../node/api/command-line.ts'
 import { restoreMesh } from '../node/on-demand.ts'
@@ -11,9 +10,9 @@ import {
   type KeyOptions,
   lacksLine,
   readerKeyOf,
-  sourceOf,
   withProgress,
 } from './helpers/archive-text.ts'
+import { withSource } from './helpers/backup-files.ts'
 import { argument, type CommandRun, type CommandSpec } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -30,7 +29,7 @@ interface Options extends KeyOptions {
 export const restoreCommand: CommandSpec = {
   usage: 'restore <backup>',
   summary: 'Create a new mesh from an archive or a backup file.',
-  details: `It fills an empty --data-dir, which is then the first peer of that mesh. <backup> is a backup file, or the address of an archive: a directory, or s3://bucket/prefix.
+  details: `It fills an empty --data-dir, which is then the first peer of that mesh. <backup> is a backup file, - for standard input, or the address of an archive: a directory, or s3://bucket/prefix.
 
 To restore only some actors of a running mesh, use "mesh actors restore".`,
   options: (command) => {
@@ -62,14 +61,18 @@ To restore only some actors of a running mesh, use "mesh actors restore".`,
 const SKEW_MS = 60_000
 
 async function restore(run: CommandRun): Promise<undefined> {
-  const options = run.options<Options>()
-  const { dataDir, at, timeline, takeOver, json } = options
+  const { at } = run.options<Options>()
   // With a wrong time zone, the restore would bring back just what it was meant to undo.
   if (at !== undefined && at > Date.now() + SKEW_MS)
     throw new UsageError(
       `--at: ${iso(at)} is in the future. Check the time zone, or leave it out for the newest restore point`,
     )
-  const source = sourceOf(run, argument(run, 0))
+  return withSource(run, argument(run, 0), (source) => restoreFrom(run, source))
+}
+
+async function restoreFrom(run: CommandRun, source: string): Promise<undefined> {
+  const options = run.options<Options>()
+  const { dataDir, at, timeline, takeOver, json } = options
   // The first process of a container ignores signals for which it has no listener.
   const unlisten = run.io.onSignal(() => {
     if (!json) run.io.err(`mesh: interrupted. Run the command again: it replaces what is in ${dataDir}\n`)
@@ -78,7 +81,7 @@ async function restore(run: CommandRun): Promise<undefined> {
   const restored = await withProgress(run, 'restoring', (onProgress) =>
     restoreMesh({ url: source, ...readerKeyOf(run) }, dataDir, { at, timeline, takeOver, onProgress }),
   ).finally(unlisten)
-  run.print({ dataDir, ...restored }, () => restoredText(restored, checkAddress({ url: source }), options))
+  run.print({ dataDir, ...restored }, () => restoredText(restored, source, options))
   return undefined
 }
 

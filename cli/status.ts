@@ -56,7 +56,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
   )
   const { retained } = status
   const lines = facts([
-    ['peer', nameOf(status.peerId)],
+    ['peer', `${nameOf(status.peerId)}${status.stopping ? ', stopping' : ''}`],
     ['mesh', status.meshId || 'not reached yet'],
     ['admitted', status.admitted ? 'yes' : 'not yet: waiting for the head'],
     [

@@ -43,6 +43,27 @@ test('unfulfilled conditions are explained, and the exit code is 10', async () =
   )
 })
 
+test.each([{ role: 'call' as const }, { host: false, keep: false }])(
+  'a client does not count: %j',
+  async (client) => {
+    const node = await healthy()
+    node.currentMembers = node.currentMembers.map((member) =>
+      member.self ? member : { ...member, ...client },
+    )
+    expect((await cli(['wait', '--for', 'members=2', ...SOON], { node })).code).toBe(10)
+    expect((await cli(['wait', '--for', 'members=1', ...SOON], { node })).code).toBe(0)
+  },
+)
+
+test('a node that is stopping fulfils nothing', async () => {
+  const node = await healthy()
+  node.currentStatus = { ...node.currentStatus, stopping: true }
+  expect(await cli(['wait', '--for', 'head', ...SOON], { node })).toMatchObject({
+    code: 10,
+    err: expect.stringContaining('stopping'),
+  })
+})
+
 test('a large shard counts with all its members, and an empty one not at all', async () => {
   const node = await healthy()
   const bare = { ...node.admin.actors.groups()[0]!, replicas: [] }

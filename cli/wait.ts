@@ -49,7 +49,8 @@ export const waitCommand: CommandSpec = {
   usage: 'wait',
   summary: 'Wait until the mesh is ready for the next step of a script.',
   details: `Conditions, with commas between them; all have to hold at the same time:
-  members=<n>  the node sees exactly n live peers, itself included; visitors do not count
+  members=<n>  the node sees exactly n live peers, itself included; visitors and clients (the role call,
+               or neither actors nor replicas) do not count
   head         there is a head, and it is alive
   replicas-ok  every actor runs, and as many live peers keep it as it asks for (or as there are);
                the registry is kept by as many as it can be; no replica is behind or damaged;
@@ -57,7 +58,7 @@ export const waitCommand: CommandSpec = {
                the node's classes do not fail for many stored states (a few unfit ones do not count)
   migrated     every state has the version and the fields of its class
 
-It also waits for a node that is not running yet. Exits 10 on timeout, and says which conditions are not met.`,
+It also waits for a node that is not running yet, or is stopping. Exits 10 on timeout, and says which conditions are not met.`,
   options: (command) => {
     command
       .requiredOption('--for <conditions>', 'for example members=5,head,replicas-ok', parseConditions)
@@ -117,6 +118,7 @@ async function lackingNow(
       await control.send('GET /v1/members'),
       await control.send('GET /v1/groups'),
     ]
+    if (status.stopping) return [{ name: 'node', lacks: 'it is stopping' }]
     const all = conditions.map(async ({ name, lacks }) => {
       const instead = await lacks({ status, members, groups }, control)
       return instead === undefined ? [] : [{ name, lacks: instead }]
@@ -143,10 +145,13 @@ function parseConditions(text: string): readonly WaitCondition[] {
   })
 }
 
+const isServer = ({ visitor, role, host, keep }: MemberStatus): boolean =>
+  !visitor && role !== 'call' && (host || keep)
+
 const members = (wanted: number): WaitCondition => ({
   name: `members=${wanted}`,
   lacks: (seen) => {
-    const alive = seen.members.filter(({ liveness, visitor }) => liveness === 'alive' && !visitor)
+    const alive = seen.members.filter(isServer).filter(({ liveness }) => liveness === 'alive')
     const others = seen.members.filter(({ liveness }) => liveness !== 'alive' && liveness !== 'left')
     if (alive.length === wanted) return undefined
     const missing = others.length > 0 ? `; not alive: ${some(others.map(({ name }) => name))}` : ''

@@ -41,7 +41,7 @@ services:
     env_file:
       - { path: .env, required: false }
     environment:
-      # For "mesh check", the app writes a backup there.
+      # "mesh check" and "mesh restore -" need room for a backup.
       TMPDIR: /data
     volumes:
       - data:/data

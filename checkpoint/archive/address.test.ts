@@ -6,6 +6,8 @@ import { type ArchiveAddress, checkAddress, openObjects } from './address.ts'
 test.each([
   ['backups/', resolve('backups')],
   ['file:///mnt/my%20archive/', '/mnt/my archive'],
+  ['shop-2030-01-08T14:14:40+00:00.mesh', resolve('shop-2030-01-08T14:14:40+00:00.mesh')],
+  ['./nas:backups', resolve('nas:backups')],
   ['s3://bucket/', 's3://bucket'],
   ['S3://bucket//Shop/eu/', 's3://bucket/Shop/eu'],
   [
@@ -31,6 +33,8 @@ test.each<[ArchiveAddress, string]>([
   [{ url: 's3://bucket/a/../b' }, 'prefix'],
   [{ url: 's3:/bucket' }, 'Write s3://bucket/prefix'],
   [{ url: 'https://id:hush@host/bucket' }, 's3://bucket/prefix?endpoint=https://host'],
+  [{ url: 'nas:backups' }, './ before a name'],
+  [{ url: 'minio01:4000' }, 's3://bucket/prefix?endpoint='],
   [{ url: 'gs://bucket' }, 'storage.googleapis.com'],
   [{ url: 'file://id:hush@host/a' }, 'file:///path'],
   [{ url: '~/archive' }, 'full path'],

@@ -1,5 +1,6 @@
 // Where an archive is, as a person writes it.
 
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { areCredentials, CREDENTIALS_NEED } from './bucket-credentials.ts'
@@ -34,11 +35,17 @@ export interface ArchiveAddress {
       }>)
 }
 
-/** Returns the address in its normal form, which can be printed, and used as a `url`. Throws a RangeError with advice. */
-export function checkAddress(address: ArchiveAddress): string {
-  const place = placeOf(address)
+/**
+ * Returns the address in its normal form, which can be printed, and used as a `url`. A relative path begins at `cwd`. Throws a
+ * RangeError with advice.
+ */
+export function checkAddress(address: ArchiveAddress, cwd = '.'): string {
+  const place = placeOf(address, cwd)
   return typeof place === 'string' ? place : place.address
 }
+
+/** Otherwise the address is a path. Throws like {@link checkAddress}. */
+export const isInBucket = (url: string): boolean => typeof placeOf({ url }) !== 'string'
 
 /** Makes no request, and no directory. Rejects as {@link checkAddress} throws. */
 export async function openObjects(address: ArchiveAddress, persistence?: Persistence): Promise<ObjectStore> {
@@ -49,10 +56,10 @@ export async function openObjects(address: ArchiveAddress, persistence?: Persist
 }
 
 /** A bucket, or the absolute path of a directory. */
-function placeOf({ url, credentials }: ArchiveAddress): BucketPlace | string {
+function placeOf({ url, credentials }: ArchiveAddress, cwd = '.'): BucketPlace | string {
   if (typeof url !== 'string' || url === '' || url !== url.trim() || url.includes('\0'))
     throw badAddress('must be a directory or s3://bucket/prefix, with no spaces around it')
-  const scheme = /^([a-z][a-z0-9+.-]+):/i.exec(url)?.[1]?.toLowerCase() // One letter is a drive of Windows.
+  const scheme = schemeOf(url, cwd)
   if (scheme === 's3') {
     if (credentials !== undefined && typeof credentials !== 'function' && !areCredentials(credentials))
       throw new RangeError(`The credentials of the archive need ${CREDENTIALS_NEED}.`)
@@ -64,13 +71,24 @@ function placeOf({ url, credentials }: ArchiveAddress): BucketPlace | string {
     )
   if (scheme !== undefined && scheme !== 'file')
     throw badAddress(
-      'is neither a directory nor s3://. Write a bucket as s3://bucket/prefix?endpoint=https://host',
+      'is neither a directory nor s3://. Write a bucket as s3://bucket/prefix?endpoint=https://host, and ./ before a name with a colon',
     )
   if (credentials !== undefined)
     throw badAddress('is a directory, which takes no credentials. Remove them, or write s3://bucket/prefix')
   if (/^~($|\/)/.test(url))
     throw badAddress('begins with ~, which only a shell understands. Write the full path')
-  return resolve(scheme === 'file' ? pathOf(url) : url)
+  return resolve(cwd, scheme === 'file' ? pathOf(url) : url)
+}
+
+/**
+ * Undefined for a path. A name may have colons, as from `date -Iseconds`. But `nas:backups` or `minio:9000` mean another machine,
+ * and must not make a directory on this one. So such a name is a path only if it has a time of day, or exists.
+ */
+function schemeOf(url: string, cwd: string): string | undefined {
+  const scheme = /^([a-z][a-z0-9+.-]+):/i.exec(url)?.[1]?.toLowerCase() // One letter is a drive of Windows.
+  if (scheme === undefined || url[scheme.length + 1] === '/' || ['s3', 'gs', 'file'].includes(scheme))
+    return scheme
+  return /^[^:]*\d\d:[0-5]\d(?!\d)/.test(url) || existsSync(resolve(cwd, url)) ? undefined : scheme
 }
 
 function pathOf(url: string): string {

@@ -4,14 +4,11 @@
 //
 // The hash at the end shows that the file is complete. All else is vouched for by its manifest, as in any archive.
 
-import { randomBytes } from 'node:crypto'
-import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { type FileHandle, open } from 'node:fs/promises'
 import { FIRST_VERSION } from '../../mesh/versions.ts'
 import { formatOf, isReadable, OtherFormat, readMark, versionBytesOf } from '../format.ts'
 import { decode, encode } from '../records/codec.ts'
 import { count, list, text, tryRead, tuple } from '../shapes.ts'
-import { openFile, renameWhenFree, syncDirectory } from '../store/files.ts'
 import { MemoryAllowance } from './allowance.ts'
 import {
   type ByteRange,
@@ -21,6 +18,7 @@ import {
   WHOLE,
 } from './object-store.ts'
 import { HASH_BYTES, hashOf } from './parts.ts'
+import { type ByteSink, writeWhole } from './whole-file.ts'
 
 /** A backup file of any format begins with it. */
 export const BACKUP_MARK = 'ACTOR-MESH BACKUP '
@@ -37,6 +35,39 @@ export class NoBackup extends Error {
   override name = 'NoBackup'
 }
 
+/** Puts the objects, one at a time and each name once. It cannot read them back. */
+type FillBackup = (objects: ObjectStore) => Promise<unknown>
+
+/** Gives `write` the bytes of a backup file, from front to back. Resolves with their number. */
+export async function packBackup(write: ByteSink, fill: FillBackup, meshVersion: number): Promise<number> {
+  const sizes = new Map<string, number>()
+  const refuse = (): Promise<never> =>
+    Promise.reject(new Error('a backup can only be added to while it is written'))
+  const start = Buffer.concat([
+    Buffer.from(`${BACKUP_MARK}${formatOf(meshVersion)}\n`),
+    versionBytesOf(meshVersion),
+  ])
+  await write(start)
+  await fill({
+    address: 'the backup',
+    async put(name, bytes) {
+      if (sizes.has(name)) return false
+      sizes.set(name, bytes.length)
+      await write(bytes)
+      return true
+    },
+    get: refuse,
+    list: refuse,
+    remove: refuse,
+    close: async () => {},
+  })
+  const lines = encode([...sizes] satisfies BackupLine[])
+  const end = Buffer.concat([lines, Buffer.alloc(4), hashOf(lines)])
+  end.writeUInt32BE(lines.length, lines.length)
+  await write(end)
+  return sizes.values().reduce((sum, bytes) => sum + bytes, start.length + end.length)
+}
+
 export class BackupFile implements ObjectStore {
   readonly address: string
   readonly #handle: FileHandle
@@ -48,39 +79,9 @@ export class BackupFile implements ObjectStore {
     this.#handle = handle
   }
 
-  /**
-   * Has `fill` put the objects, one at a time. The file gets its name only when it is complete and synced. Resolves with its
-   * size in bytes. If several backups are written to the same name at the same time, the last complete one stays.
-   */
-  static async write(
-    name: string,
-    fill: (objects: ObjectStore) => Promise<unknown>,
-    meshVersion = FIRST_VERSION,
-  ): Promise<number> {
-    const file = await replaceable(name)
-    const begun = `${file}.${randomBytes(4).toString('hex')}.part`
-    const handle = await openFile(begun, 'wx+', 0o600)
-    try {
-      const backup = new BackupFile(name, handle)
-      const magic = Buffer.from(`${BACKUP_MARK}${formatOf(meshVersion)}\n`)
-      const start = Buffer.concat([magic, versionBytesOf(meshVersion)])
-      backup.#size = start.length
-      await handle.writeFile(start)
-      await fill(backup)
-      const lines = encode([...backup.#places].map(([each, [, length]]): BackupLine => [each, length]))
-      const end = Buffer.concat([lines, Buffer.alloc(4), hashOf(lines)])
-      end.writeUInt32BE(lines.length, lines.length)
-      await handle.writeFile(end)
-      await handle.sync()
-      await handle.close()
-      await renameWhenFree(begun, file)
-      await syncDirectory(dirname(file))
-      return backup.#size + end.length
-    } catch (error) {
-      await handle.close().catch(() => {})
-      await rm(begun, { force: true })
-      throw error
-    }
+  /** Like {@link packBackup}, into a file that gets its name only when it is complete and synced. */
+  static write(name: string, fill: FillBackup, meshVersion = FIRST_VERSION): Promise<number> {
+    return writeWhole(name, (write) => packBackup(write, fill, meshVersion))
   }
 
   /** For reading. Rejects with NoBackup, OtherFormat, or with the error of the file system. */
@@ -115,11 +116,8 @@ export class BackupFile implements ObjectStore {
     if (this.#size !== from) throw damaged
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<boolean> {
-    if (this.#places.has(name)) return false
-    this.#add(name, bytes.length)
-    await this.#handle.writeFile(bytes)
-    return true
+  async put(): Promise<boolean> {
+    throw new Error('nothing can be added to a backup file')
   }
 
   async get(name: string, [offset, length] = WHOLE): Promise<Uint8Array | undefined> {
@@ -154,12 +152,4 @@ export class BackupFile implements ObjectStore {
     }
     return bytes
   }
-}
-
-/** Follows symbolic links to the file, so that they stay. Throws for a device or a directory, which a backup would replace. */
-async function replaceable(name: string): Promise<string> {
-  const there = await stat(name).catch(() => undefined)
-  if (there === undefined) return name
-  if (!there.isFile()) throw new Error('it is not a file. Give the name of a new one')
-  return realpath(name)
 }

@@ -1,12 +1,12 @@
 // `mesh actors restore`: gives actors their states of an earlier time, of a backup, or of a record.
 
 import { randomUUID } from 'node:crypto'
-import { resolve } from 'node:path'
 import { commandLine } from '../../node/api/command-line.ts'
 import type { Counted, RestoredActors } from '../../node/api/restoring.ts'
 import type { RequestOf } from '../../node/ops/control/routes.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
 import { type KeyOptions, keyOf } from '../helpers/archive-text.ts'
+import { withSource, withSourceAtNode } from '../helpers/backup-files.ts'
 import { argument, type CommandRun, type CommandSpec } from '../helpers/command.ts'
 import { confirm } from '../helpers/confirm.ts'
 import { UsageError } from '../helpers/errors.ts'
@@ -53,7 +53,10 @@ export const restoreCommand: CommandSpec = {
     command.option('--prefix <text>', 'only the names that begin with it')
     command.option('--from-name <name>', 'only this name and those after it')
     command.option('--to-name <name>', 'only this name and those before it')
-    command.option('--source <address>', 'read a backup file or an archive, not the past of this mesh')
+    command.option(
+      '--source <address>',
+      'read a backup file (- is standard input) or an archive, not the past of this mesh',
+    )
     command.option(
       '--key-file <file>',
       "with --source: a file with its key (default: that of the peer's archive)",
@@ -69,12 +72,11 @@ export const restoreCommand: CommandSpec = {
       prefix,
       fromName: gte,
       toName: lte,
-      source: given,
+      source,
       deleteCreated,
       dryRun,
       force,
     } = run.options<Options>()
-    const source = given === undefined || given.includes('://') ? given : resolve(run.io.cwd, given)
     const { key } = keyOf(run)
     if (key !== undefined && source === undefined)
       throw new UsageError('--key-file is for --source. Give both, or neither')
@@ -88,10 +90,11 @@ export const restoreCommand: CommandSpec = {
       throw new UsageError(
         `say where to go back to, for example "${commandLine('mesh actors restore', [actors], { '--at': '15m' })}"`,
       )
-    return restore(run, {
-      ...asked,
-      ...(actors.includes('/') ? parseActor(actors) : { type: actors }),
-    })
+    const request = { ...asked, ...(actors.includes('/') ? parseActor(actors) : { type: actors }) }
+    if (source === undefined) return restore(run, request)
+    return withSource(run, source, (own) =>
+      withSourceAtNode(run, own, (atNode) => restore(run, { ...request, source: atNode })),
+    )
   },
 }
 

@@ -1,4 +1,4 @@
-// What the commands say about an archive, and how they read its address.
+// What the commands say about an archive, and how they read its key.
 
 import { resolve } from 'node:path'
 import { readKey } from '../../node/adapters/secret-files.ts'
@@ -35,10 +35,6 @@ export function readerKeyOf(run: CommandRun): { readonly key?: string } {
   if (file === undefined || run.options<KeyOptions>().keyFile !== undefined) return keyOf(run)
   return { key: readKey(KEY_VARIABLE, resolve(run.io.cwd, file)) }
 }
-
-/** A path becomes absolute. Whatever has a scheme stays as it is, and is checked when it is opened. */
-export const sourceOf = ({ io }: CommandRun, text: string): string =>
-  /^[a-z][a-z0-9+.-]+:/i.test(text) ? text : resolve(io.cwd, text)
 
 export const iso = (time: number): string => new Date(time).toISOString()
 

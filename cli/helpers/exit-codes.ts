@@ -3,7 +3,7 @@
 export const EXIT = {
   /** Done. */
   ok: 0,
-  /** The operation failed: a method threw, a type is unknown, the demo lost something, or a node had to stop. */
+  /** The operation failed: a method threw, a type is unknown, the demo lost something, the output cannot be written, or a node had to stop. */
   failed: 1,
   /** A wrong flag, argument or value. Nothing was done. */
   usage: 2,
@@ -35,6 +35,8 @@ export const EXIT = {
   unfit: 15,
   /** Ctrl-C or SIGTERM has ended the command early. Its message says whether the work goes on. */
   interrupted: 130,
+  /** The reader of the output has ended before the command, as `head` does. A server goes on instead. */
+  outputClosed: 141,
 } as const
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT]
@@ -79,6 +81,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     INDEX_NOT_READY: EXIT.unavailable,
     CURSOR_EXPIRED: EXIT.cursorExpired,
     TAKEN: EXIT.taken,
+    OUTPUT_CLOSED: EXIT.outputClosed,
   }),
 )
 

@@ -5,14 +5,21 @@ import { isatty } from 'node:tty'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import type { ControlClient } from '../../node/ops/control/client.ts'
 import { printableLines } from '../../node/ops/observe/printable.ts'
-import { exitNow } from '../../node/peer/platform/exit.ts'
+import { EXIT } from './exit-codes.ts'
+import { type OutputError, StandardOutput, writeLogLine } from './standard-output.ts'
 
 /** The terminal and the process. */
 export interface Io {
   out(text: string): void
   err(text: string): void
-  /** Resolves when stdout has taken all output. A slow pipe would fill the memory, and lose the rest at the exit. */
+  /** Resolves when stdout has taken all output. A slow pipe would fill the memory, and lose the rest at the exit. Rejects if it cannot. */
   flushed(): Promise<void>
+  /** The same, and syncs a file to which stdout was redirected. */
+  synced(): Promise<void>
+  /** Writes to stdout unchanged, and settles like `flushed`. */
+  bytes(bytes: Uint8Array): Promise<void>
+  /** For a server: from now on, lines that cannot be written are dropped, and the command goes on. */
+  useAsLog(): void
   /** Writes an escape sequence, by default to stdout. A command's `out` and `err` escape them. */
   steer(sequence: string, to?: 'out' | 'err'): void
   /** Resolves with the first line of standard input, or an empty text if there is none. */
@@ -27,7 +34,7 @@ export interface Io {
   readonly isInteractive: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
-  /** Calls the listener at SIGINT and SIGTERM instead of the default action. Returns the function that ends that. */
+  /** Calls the listener at SIGINT, at SIGTERM and when stdout fails, instead of ending the process. Returns the function that ends that. */
   onSignal(listener: (signal: string) => void): () => void
   /** Ends the process at once. */
   exit(code: number): void
@@ -39,15 +46,28 @@ export interface CliServices {
   control(dataDir: string): ControlClient
 }
 
-export function processIo(): Io {
+/** `exit` ends the process. It gets the error of stdout, if there was one. */
+export function processIo(exit: (code: number, failure: OutputError | undefined) => void): Io {
+  const listeners = new Set<(signal: string) => void>()
+  // As with SIGPIPE, a command that listens cleans up first, and any other ends at once.
+  const stdout = new StandardOutput(() => {
+    if (listeners.size === 0) exit(EXIT.failed, stdout.failure)
+    for (const listener of [...listeners]) listener('SIGPIPE')
+  })
   const env = { ...process.env }
   // Programs that actors start must not inherit the secret.
   delete process.env['MESH_INVITE']
   return {
-    out: (text) => void process.stdout.write(text),
-    err: (text) => void process.stderr.write(text),
-    flushed: () => new Promise((resolve) => process.stdout.write('', () => resolve())),
-    steer: (sequence, to) => void (to === 'err' ? process.stderr : process.stdout).write(sequence),
+    out: (text) => stdout.write(text),
+    err: (text) => writeLogLine(process.stderr, text),
+    flushed: () => stdout.flushed(),
+    synced: () => stdout.synced(),
+    bytes(bytes) {
+      stdout.write(bytes)
+      return stdout.flushed()
+    },
+    useAsLog: () => stdout.useAsLog(),
+    steer: (sequence, to) => (to === 'err' ? writeLogLine(process.stderr, sequence) : stdout.write(sequence)),
     async readLine() {
       const lines = createInterface({ input: process.stdin })
       const { value = '' } = await lines[Symbol.asyncIterator]().next()
@@ -61,14 +81,16 @@ export function processIo(): Io {
     env,
     cwd: process.cwd(),
     onSignal(listener) {
+      listeners.add(listener)
       process.on('SIGINT', listener)
       process.on('SIGTERM', listener)
       return () => {
+        listeners.delete(listener)
         process.off('SIGINT', listener)
         process.off('SIGTERM', listener)
       }
     },
-    exit: exitNow,
+    exit: (code) => exit(code, stdout.failure),
   }
 }
 

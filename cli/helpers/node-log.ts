@@ -16,7 +16,9 @@ export interface NodeLog {
   readonly library: Logger
 }
 
+/** A line that cannot be written is dropped, and the peer goes on. */
 export function nodeLog(io: Io, options: { readonly json: boolean; readonly verbose: boolean }): NodeLog {
+  io.useAsLog()
   const write = options.json ? (line: string) => io.out(line) : (line: string) => io.out(forPeople(line))
   const logger = pino({ level: options.verbose ? 'debug' : 'info', base: null }, { write })
   return {

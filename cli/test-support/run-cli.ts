@@ -55,6 +55,12 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
       printed[to] += sequence
     },
     flushed: async () => setup.flushed,
+    synced: async () => setup.flushed,
+    bytes: async (bytes) => {
+      printed.out += Buffer.from(bytes).toString('latin1')
+      await setup.flushed
+    },
+    useAsLog: () => {},
     readLine: async () => (typeof input === 'string' ? input : ''),
     input: () => (typeof input === 'string' ? [Buffer.from(input)] : input),
     isTty: setup.isTty ?? false,

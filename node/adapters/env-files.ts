@@ -10,6 +10,7 @@ import { reasonOf } from '../../checkpoint/store/errors.ts'
 import { hasCode } from '../api/errors.ts'
 import { isFile } from '../loader/paths.ts'
 import { readText } from '../loader/read-text.ts'
+import { printError } from '../ports/console.ts'
 import { type EnvEntry, entriesIn, wrongEntry } from './env-file.ts'
 
 /** What the last call has set. Vite restarts in its process when a file is edited. */
@@ -38,7 +39,7 @@ function entriesOf(file: string): readonly EnvEntry[] {
   } catch (error) {
     if (hasCode(error, 'BAD_INPUT')) throw error
     // systemd and Docker read a file that only root may open, and pass its settings on.
-    console.error(`actor-mesh: ${file} is left out: ${reasonOf(error)}`)
+    printError(`actor-mesh: ${file} is left out: ${reasonOf(error)}`)
     return []
   }
 }

@@ -11,6 +11,7 @@ import type { App } from '../kernel/type/actors-module.ts'
 import { rememberNames } from '../kernel/type/class-origins.ts'
 import { handOver } from '../ops/control/hand-over.ts'
 import { exitNow } from '../peer/platform/exit.ts'
+import { printError, printInfo } from '../ports/console.ts'
 import type { ExposedActors, ExposedLists } from '../web/http/expose.ts'
 import type { Gateway } from '../web/http/gateway.ts'
 import { AppPeer } from './app-peer.ts'
@@ -68,8 +69,8 @@ interface StartedMesh {
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
 
 const terminal: Reporter = {
-  info: (text) => process.stdout.write(`actor-mesh: ${text}\n`),
-  error: (text) => console.error(`actor-mesh: ${text}`),
+  info: (text) => printInfo(`actor-mesh: ${text}`),
+  error: (text) => printError(`actor-mesh: ${text}`),
 }
 
 /** The package stays outside of bundles, so this outlasts the modules that a framework evaluates again. */

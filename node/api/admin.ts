@@ -46,7 +46,7 @@ export interface Admin {
    */
   metrics(): Promise<readonly PeerMetrics[]>
   /**
-   * Writes a backup of the whole mesh, as a consistent cut, into a file on this machine. `restoreMesh` makes a new
+   * Writes a backup of the whole mesh, as a consistent cut, into a file that this process creates. `restoreMesh` makes a new
    * mesh from it. It has every call that was answered before. No call waits for it, so a plain method that is running can be
    * half done in it, as after a crash. After ten seconds it passes journals that are out of reach, and the result names their
    * types in `lacks`. Rejects with MESH_UNAVAILABLE if the registry has no quorum for a minute, and with BAD_INPUT
@@ -288,6 +288,8 @@ export interface NodeStatus {
   readonly registrySafe: boolean
   /** The mesh has accepted this start of the peer, which may now run actors and keep replicas. */
   readonly admitted: boolean
+  /** Left out until the peer begins to leave. */
+  readonly stopping?: true
   /** Pairs of peers that do not reach each other, each once; empty if all is well. */
   readonly missingLinks: readonly MissingLink[]
   /** Pairs of live peers that reach each other only through a third one. */

@@ -1,6 +1,7 @@
 // What the holder of a data directory does for the processes on it: it gives each a pipe into the mesh, tells each its place in the
 // succession, runs the operations that need the directory, and finds out when it should step down.
 
+import { rm } from 'node:fs/promises'
 import type { Duplex } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { attachedPeer } from '../../mesh/ids.ts'
@@ -13,6 +14,7 @@ import type { DashServer } from '../ops/dash/serve-dash.ts'
 import type { LocalProcess } from '../ops/observe/node-status.ts'
 import { callOperation, OPERATIONS } from '../ops/operations.ts'
 import type { CheckedOptions } from '../peer/checked-options.ts'
+import { copiesIn } from '../peer/directory/ownership.ts'
 import { sweepProcessFolders } from '../peer/directory/process-folders.ts'
 import type { Node } from '../peer/node.ts'
 import { realClock } from '../ports/real-world.ts'
@@ -103,8 +105,9 @@ export class DirectoryHolder {
     const isControlled = options.control === true || options.dashboard === true
     await this.#releases.read()
     this.#releases.meet(hello.candidate)
+    await rm(copiesIn(dataDir), { recursive: true, force: true }).catch(() => {}) // [copies-are-temporary]
     const control = isControlled ? await import('./control.ts') : undefined
-    const routes = control?.controlRoutesOf(peer, fileOf(options.actors ?? {}))
+    const routes = control?.controlRoutesOf(peer, fileOf(options.actors ?? {}), options.diskReserveBytes)
     try {
       this.#server = await serveNode(dataDir, routes, (socket) => this.accept(socket))
     } catch (err) {

@@ -543,7 +543,7 @@ class ProcessNode {
 
   async #method(name: OperationName, args: readonly unknown[]): Promise<unknown> {
     const run = (peer: RealNode) => callOperation(peer, name, args) as Promise<unknown>
-    if (OPERATIONS[name].kind === 'local') return this.#withPeer(run)
+    if (OPERATIONS[name].kind === 'local' || OPERATIONS[name].namesFile?.(args)) return this.#withPeer(run)
     const isHolding = (): boolean => {
       const [{ ready }, { holding, serving }] = [this.#current, this.#tenancy]
       return ready !== undefined && (ready === holding || serving !== undefined)
@@ -584,10 +584,9 @@ class ProcessNode {
   }
 
   #requestFor(name: OperationName, given: readonly unknown[]): readonly [HolderOperation, AskOptions] {
-    const named = given.map((type) =>
+    const args = given.map((type) =>
       typeof type === 'function' ? this.#tenancy.types.find(type as ActorClass)!.name : type,
     )
-    const args = OPERATIONS[name].forHolder?.(named) ?? named
     const { signal, onProgress, ...options } = Object(args.at(-1))
     const hasOptions = (signal ?? onProgress) !== undefined
     if (hasOptions) args.pop()

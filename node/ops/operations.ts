@@ -9,18 +9,16 @@
 // From these entries come the methods of a peer (peer/base-node.ts), of an attached process (attach/process-node.ts) and of a
 // test mesh, and the routes of the control socket (control/routes.ts). Commands import only the types, to start quickly.
 
-import { isAbsolute, resolve } from 'node:path'
+import { resolve } from 'node:path'
 import { anything, count, flag, list, number, optional } from '../../checkpoint/shapes.ts'
 import { migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { MeshNode } from '../api/node.ts'
 import { checkOptions, FLAG, FUNCTION } from '../api/option-names.ts'
-import type { RestoreActorsOptions } from '../api/restoring.ts'
 import { role } from '../driver/registry-shapes.ts'
 import { deleteType } from '../kernel/admin/lifecycle.ts'
 import { resumeMesh } from '../kernel/task-queue/pause.ts'
 import { REMOVED_CONSUMERS_TYPE, refuseReserved } from '../kernel/type/reserved.ts'
-import { checkedAddress } from '../modules/past/archive/archive-reader.ts'
 import type { TrustParts } from '../net/trust/commands.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../net/trust/invites.ts'
 import { changeRole, expelPeer, removePeer, rotateSecret } from '../net/trust/members.ts'
@@ -71,8 +69,8 @@ interface NodeOperation<Parts, Args extends unknown[], Result> {
   readonly run: (parts: Parts, ...args: Args) => Result
   /** The request on the control socket, and for each argument the reader that takes it from the body. */
   readonly route?: readonly [`${'GET' | 'POST'} /v1/${string}`, ...ArgumentReaders<Args>]
-  /** Rewrites arguments that mean something only in the caller's process, such as a relative path. Nothing is validated yet. */
-  readonly forHolder?: (args: Args) => unknown[]
+  /** Whether the arguments name a file. It runs like a `local` one then, because the holder may see other files. Nothing is validated yet. */
+  readonly namesFile?: (args: Args) => boolean
 }
 
 type ArgumentReaders<Args extends unknown[]> = { [At in keyof Args]: (body: unknown) => Args[At] }
@@ -88,6 +86,7 @@ type OperationTable<Parts> = {
 export interface AnyPeerParts extends StatusParts {
   readonly actorView: ActorView
   readonly copyProgress: CopyProgress
+  readonly isEnding: () => boolean
 }
 
 export interface RealPeerParts extends TrustParts, Pick<StatusParts, 'runtime'> {
@@ -108,7 +107,10 @@ const page = { after: optional(filled), limit: optional(positive) }
 export const OF_ANY_PEER = {
   'admin.status': {
     kind: 'view',
-    run: (parts) => nodeStatus(parts, parts.copyProgress.status),
+    run: (parts) => ({
+      ...nodeStatus(parts, parts.copyProgress.status),
+      ...(parts.isEnding() && { stopping: true as const }),
+    }),
     route: ['GET /v1/status'],
   },
   'admin.members.list': {
@@ -193,7 +195,7 @@ export const OF_ANY_PEER = {
   'admin.actors.restore': {
     kind: 'once',
     run: ({ runtime }, type, options) => runtime.past.backups.restoreActors(runtime.typeName(type), options),
-    forHolder: ([type, options]) => [type, options && withAbsoluteSource(options)],
+    namesFile: ([, options]) => options?.source !== undefined,
   },
   'admin.actors.migrate': {
     kind: 'repeatable',
@@ -321,10 +323,10 @@ export const OF_REAL_PEER = {
   },
 
   'admin.backup': {
-    kind: 'once',
-    run: ({ runtime }, file, options) => runtime.past.backups.write(resolve(file), options),
+    kind: 'local', // The holder may have another user, or see other folders.
+    run: ({ runtime }: Pick<StatusParts, 'runtime'>, file, options) =>
+      runtime.past.backups.write(resolve(file), options),
     route: ['POST /v1/backup', field('file', filled), fields({ key: optional(filled) })],
-    forHolder: ([file, ...options]) => [resolve(file), ...options],
   },
   'admin.archive.verify': {
     kind: 'repeatable',
@@ -354,7 +356,7 @@ export type ViewName = {
 interface AnyOperation {
   readonly kind: OperationKind
   readonly route?: readonly [string, ...((body: unknown) => unknown)[]]
-  forHolder?(args: unknown[]): unknown[]
+  namesFile?(args: readonly unknown[]): boolean
 }
 
 export const OPERATIONS: Readonly<Record<OperationName, AnyOperation>> = { ...OF_ANY_PEER, ...OF_REAL_PEER }
@@ -403,11 +405,4 @@ function appTypeName({ runtime }: AnyPeerParts, type: string | ActorClass): stri
 function acceptsLoss(options: { readonly acceptLoss: boolean }): boolean {
   checkOptions(options, { acceptLoss: FLAG }, 'options')
   return options.acceptLoss === true
-}
-
-function withAbsoluteSource({ source, ...options }: RestoreActorsOptions): RestoreActorsOptions {
-  if (source === undefined) return options
-  const address = typeof source === 'string' ? { url: source } : { ...source }
-  const url = checkedAddress(address)
-  return { ...options, source: isAbsolute(url) ? { ...address, url } : source }
 }

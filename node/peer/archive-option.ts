@@ -1,6 +1,7 @@
 // The option `archive` of createNode.
 
 import { isAbsolute, relative, resolve } from 'node:path'
+import { isInBucket } from '../../checkpoint/archive/address.ts'
 import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import { type ArchiveOptions, retentionMsOf } from '../api/archive.ts'
 import { MeshError } from '../api/errors.ts'
@@ -26,7 +27,7 @@ export function archiveOf({ archive, dataDir }: NodeOptions): CheckedArchive | u
   const retentionMs = options.retentionDays === undefined ? undefined : retentionMsOf(options.retentionDays)
   const url = checkedAddress(options)
   const below = relative(resolve(dataDir), url)
-  if (isAbsolute(url) && !below.startsWith('..') && !isAbsolute(below))
+  if (!isInBucket(url) && !below.startsWith('..') && !isAbsolute(below))
     throw new MeshError(
       'BAD_INPUT',
       `the archive ${url} is in the data directory, and would be lost with it. Choose a directory on another disk, or a bucket`,

@@ -19,6 +19,7 @@ import { registryCodec } from '../net/transport/codec.ts'
 import { auditsOf } from '../net/trust/audit.ts'
 import { attachedDoor } from '../net/trust/authorizer.ts'
 import { peerRef } from '../ops/observe/node-status.ts'
+import { addOperations, OF_REAL_PEER } from '../ops/operations.ts'
 import { collectWithin, realClock, realRandom } from '../ports/real-world.ts'
 import type { CheckedOptions } from './checked-options.ts'
 import { makeProcessFolder, type ProcessFolder } from './directory/process-folders.ts'
@@ -58,6 +59,7 @@ export class AttachedNode extends RealNode {
 
   constructor(parts: AttachedParts) {
     super(parts)
+    addOperations(this, { 'admin.backup': OF_REAL_PEER['admin.backup'] }, parts)
     this.network = parts.pipes
     this.hosts = parts.hosts
     this.#closeDisk = parts.closeDisk

@@ -17,7 +17,7 @@ import { type AnyPeerParts, addOperations, OF_ANY_PEER, type Operations } from '
 import { leave } from './leave.ts'
 import type { NodeEventSource } from './node-events.ts'
 
-export interface BaseParts extends Omit<AnyPeerParts, 'copyProgress'> {
+export interface BaseParts extends Omit<AnyPeerParts, 'copyProgress' | 'isEnding'> {
   readonly events: NodeEventSource
   /** What has to end before the peer leaves, and whether that has handed its actors over. Undefined if there is nothing. */
   readonly beforeLeave?: (() => Promise<boolean> | undefined) | undefined
@@ -36,7 +36,11 @@ export abstract class BaseNode {
 
   constructor(parts: BaseParts) {
     this.#parts = parts
-    addOperations(this, OF_ANY_PEER, { ...parts, copyProgress: new CopyProgress(parts.driver) })
+    addOperations(this, OF_ANY_PEER, {
+      ...parts,
+      copyProgress: new CopyProgress(parts.driver),
+      isEnding: () => this.isEnding,
+    })
   }
 
   get [MESH](): MeshHandle {

@@ -5,6 +5,7 @@ import type { ActorError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import { withSourceLines } from '../loader/source-lines.ts'
 import { logText } from '../ops/observe/printable.ts'
+import { printError } from '../ports/console.ts'
 
 const MAX_CAUSES = 8
 
@@ -20,7 +21,7 @@ function print(first: object | string, text?: string): void {
     typeof err?.message === 'string'
       ? { message: messageOf(err), stack: withSourceLines(`${err.remoteStack ?? err.stack}`) }
       : undefined
-  console.error(logText({ msg: typeof first === 'string' ? first : text, actor, err: why }))
+  printError(logText({ msg: typeof first === 'string' ? first : text, actor, err: why }))
 }
 
 export const defaultLog: Logger = { debug() {}, info() {}, warn: print, error: print, fatal: print }

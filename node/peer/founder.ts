@@ -12,8 +12,8 @@
 //   then no call could be archived, and even an orderly stop would lose it.
 
 import { stat } from 'node:fs/promises'
-import { dirname, isAbsolute } from 'node:path'
-import { openObjects } from '../../checkpoint/archive/address.ts'
+import { dirname } from 'node:path'
+import { isInBucket, openObjects } from '../../checkpoint/archive/address.ts'
 import type { Cipher } from '../../checkpoint/archive/cipher.ts'
 import { missingParent } from '../../checkpoint/archive/directory.ts'
 import { type ObjectStore, StoreUnavailable } from '../../checkpoint/archive/object-store.ts'
@@ -167,7 +167,8 @@ async function look(archive: CheckedArchive, parts: FounderParts): Promise<Archi
 
 /** The last folder is made by the first upload. If more is missing, the archive may be on a disk that is not there. */
 async function checkMounted(url: string): Promise<void> {
-  if (isAbsolute(url) && !(await stat(dirname(url)).catch(() => undefined))) throw missingParent(dirname(url))
+  if (!isInBucket(url) && !(await stat(dirname(url)).catch(() => undefined)))
+    throw missingParent(dirname(url))
 }
 
 async function seenIn(objects: ObjectStore, key: Cipher | undefined): Promise<ArchiveFindings> {

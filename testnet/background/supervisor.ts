@@ -2,6 +2,7 @@
 // the socket in its directory until it is stopped. The peers are its children, and none of them outlives it.
 
 import { RequestError, serve } from '../../node/ops/control/serve.ts'
+import { surviveFullDisk } from '../disk/full.ts'
 import { createTestnet, type Testnet } from '../testnet.ts'
 import { backgroundRoutes } from './routes.ts'
 import { claim, removeTestnet } from './state.ts'
@@ -9,6 +10,8 @@ import type { UpAnswer, UpRequest } from './wire.ts'
 
 /** Long enough to send the last answer. */
 const EXIT_AFTER_MS = 200
+
+surviveFullDisk()
 
 let net: Testnet | undefined
 let ending: Promise<void> | undefined

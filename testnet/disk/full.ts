@@ -28,4 +28,5 @@ export function fillDisk(pid: number, dataDir: string, spareBytes: number): void
 /** Call it in the process itself. Otherwise the signal that comes with the error ends the process. */
 export function surviveFullDisk(): void {
   process.on('SIGXFSZ', () => {})
+  for (const log of [process.stdout, process.stderr]) log.on('error', () => {}) // It loses lines, and the process goes on.
 }

@@ -11,6 +11,7 @@ import { useFramework } from '../../loader/framework.ts'
 import { isInside } from '../../loader/paths.ts'
 import { FOREIGN_HOST, isOwnHost, refuseForeignHosts } from '../../net/http/own-hosts.ts'
 import { exitNow } from '../../peer/platform/exit.ts'
+import { printError } from '../../ports/console.ts'
 import { dataDirIn, isBuild } from '../environment.ts'
 import { peerOfNext } from '../in-next.ts'
 import { runningMesh, type StartOptions, startFrom } from '../process-peer.ts'
@@ -41,7 +42,7 @@ export async function register(options: StartOptions = {}): Promise<void> {
     announceReady()
   } catch (error) {
     const why = error instanceof CodedError ? error.message : whyNotImported(error)
-    console.error(`actor-mesh: the peer does not start: ${why}`)
+    printError(`actor-mesh: the peer does not start: ${why}`)
     exitNow(1)
   }
 }
@@ -110,7 +111,7 @@ function takeOverShutdown(): (quietMs: number) => Promise<void> {
   // The way that Next.js documents for platforms.
   const tasks = new Set<Promise<unknown>>()
   const waitUntil = (task: Promise<unknown>): void => {
-    const ended: Promise<unknown> = task.catch(console.error).then(() => tasks.delete(ended))
+    const ended: Promise<unknown> = task.catch(printError).then(() => tasks.delete(ended))
     tasks.add(ended)
   }
   const key = Symbol.for('@next/request-context')

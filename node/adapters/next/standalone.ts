@@ -13,6 +13,7 @@ import { entryUrl, PACKAGE_ROOT } from '../../entries.ts'
 import { foldersAbove, isFile, isInside } from '../../loader/paths.ts'
 import type { Project } from '../../loader/project.ts'
 import { readText } from '../../loader/read-text.ts'
+import { printError } from '../../ports/console.ts'
 import { isPrivateFile } from '../../web/http/private-files.ts'
 import { SECRET_VARIABLES } from '../environment.ts'
 import { trace } from './trace.ts'
@@ -94,7 +95,7 @@ export async function prepareStandalone(
       .slice(0, MOST_SHOWN)
       .join(', ')
     if (left.length > 0)
-      console.error(
+      printError(
         `actor-mesh: secrets and data are left out of the output: ${shown} (${left.length} in all). If the server reads one, provide it there`,
       )
   }

@@ -55,9 +55,10 @@ export type RunningRows =
   | { readonly outline: Outline; readonly migrating: readonly { type: string; version: number }[] }
   | { readonly actor: ActorKey; readonly rows: readonly RowDigests[] }
 
-/** The rows that this peer's classes of these types make. Throws BAD_INPUT if only other peers have their indexes. */
+/** The rows that this peer's classes of these types make. `directory` is for a temporary file. Throws BAD_INPUT if only other peers have their indexes. */
 export async function* runningRows(
   parts: KernelParts,
+  directory: string,
   backup: ArchiveAddress,
   wanted: readonly string[],
   signal: AbortSignal,
@@ -100,7 +101,7 @@ export async function* runningRows(
     return mesh.background.spendAwaited('backfill', records, bytes)
   }
   const isWanted = (type: string): boolean => indexed.has(type)
-  for await (const [actor, stored] of actorsIn(backup, { makeRef, pause, spend, isWanted })) {
+  for await (const [actor, stored] of actorsIn(backup, { makeRef, pause, spend, isWanted, directory })) {
     if (stored instanceof Error || stored.absence !== undefined) continue
     const info = types.find(typeOfActor(actor))!
     const state = await stateOf(info, actor, stored)

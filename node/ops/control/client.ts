@@ -1,14 +1,17 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
+import { open } from 'node:fs/promises'
+import type { ByteSink } from '../../../checkpoint/archive/whole-file.ts'
 import type { ArchiveVerified, Progress } from '../../api/archive.ts'
 import { commandLine } from '../../api/command-line.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import type { ExportEnd } from '../../modules/queries/feed/export.ts'
 import { NO_LIMIT_MS } from '../../ports/timing.ts'
+import type { SentBackup } from './file-routes.ts'
 import { parseAround } from './json-bytes.ts'
 import type { AnswerOf, ControlRoute, RequestOf } from './routes.ts'
 import { ControlSocket, type LineParser } from './socket.ts'
-import { errorFromWire, type WatchLine } from './wire.ts'
+import { ControlError, errorFromWire, PIECE_BYTES, type WatchLine } from './wire.ts'
 
 /** Longer than a usual failover. */
 const SLOW_MS = 3000
@@ -53,12 +56,21 @@ export class ControlClient {
   readonly #socket: ControlSocket
   readonly #onSlow: () => void
 
-  /** `onSlow` is called for each POST to the node that has no answer after three seconds. */
-  constructor(dataDir: string, onSlow: () => void = () => {}) {
+  /** `onSlow` is called for each POST to the node that has no answer after three seconds. `isHeld` says whether a process has the directory's lock. */
+  constructor(
+    dataDir: string,
+    onSlow: () => void = () => {},
+    isHeld?: (dataDir: string) => Promise<boolean>,
+  ) {
+    const wait = commandLine('mesh wait', [], { '--for': 'head', '--data-dir': dataDir })
     this.#onSlow = onSlow
     this.#socket = new ControlSocket(dataDir, {
       what: `the node in ${dataDir}`,
-      notRunning: `no node is running in ${dataDir}: start one with "${commandLine('mesh node', [], { '--data-dir': dataDir })}", or name another with --data-dir`,
+      notRunning: `no node is running in ${dataDir}: start one with "${commandLine('mesh node', [], { '--data-dir': dataDir })}", or name another with --data-dir. One that you have just started may still be loading its code`,
+      whyDeaf: async () =>
+        (await isHeld?.(dataDir))
+          ? `the node in ${dataDir} takes no commands at present: it is starting, waiting to join its mesh, or stopping, and its log says which. Nothing was done. To wait until it is up, run "${wait}"`
+          : undefined,
     })
   }
 
@@ -119,6 +131,50 @@ export class ControlClient {
     ])
     const answer = this.#socket.send('POST /v1/import', body, IMPORT_MS, { probe: this.#probe })
     return this.#noticeIfSlow(answer) as Promise<AnswerOf<'POST /v1/import'>>
+  }
+
+  /** Gives `write` the bytes of a backup file, and the node waits for it. Has no time limit. Rejects if the signal is aborted. */
+  async backup(
+    options: RequestOf<'POST /v1/backup/bytes'>,
+    write: ByteSink,
+    signal?: AbortSignal,
+  ): Promise<SentBackup> {
+    let sent: SentBackup | undefined
+    // Several lines may arrive at once, and the stream may end before their writes.
+    let written = Promise.resolve()
+    await this.follow(
+      'POST /v1/backup/bytes',
+      options,
+      (line) => {
+        if ('base64' in line) written = written.then(() => write(Buffer.from(line.base64, 'base64')))
+        else sent = line
+        return written
+      },
+      signal,
+    )
+    signal?.throwIfAborted()
+    await written
+    return sent!
+  }
+
+  /** Sends the node a copy of the file, and gives `use` the path at which the node has it meanwhile. */
+  async withCopy<Result>(file: string, use: (copy: string) => Promise<Result>): Promise<Result> {
+    const handle = await open(file, 'r').catch((error: Error) => {
+      throw new ControlError({ code: 'BAD_INPUT', message: `${file} cannot be read: ${error.message}` })
+    })
+    const over = new AbortController()
+    try {
+      const { size: bytes } = await handle.stat()
+      const { path } = await new Promise<{ readonly path: string }>((resolve, reject) => {
+        this.follow('POST /v1/files/copy', { bytes }, resolve, over.signal).catch(reject)
+      })
+      for await (const piece of handle.createReadStream({ start: 0, highWaterMark: PIECE_BYTES }))
+        await this.send('POST /v1/files/append', { path, base64: piece.toString('base64') })
+      return await use(path)
+    } finally {
+      over.abort()
+      void handle.close()
+    }
   }
 
   /** Has no time limit. */

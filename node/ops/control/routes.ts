@@ -33,6 +33,7 @@ import {
   type OperationName,
 } from '../operations.ts'
 import { callRoutes } from './call-routes.ts'
+import { type FileCopies, fileRoutes, type SendBackup } from './file-routes.ts'
 import { handOver } from './hand-over.ts'
 import { columnsOf } from './index-columns.ts'
 import { type ExportOf, lineRoutes } from './line-routes.ts'
@@ -74,7 +75,7 @@ const someText = optional(text())
 const restores = new Map<string, RestoreProgress>()
 
 /**
- * Results, states and values are readable JSON (readable.ts). Paths are absolute, and on the node's machine. `actors`: the file
+ * Results, states and values are readable JSON (readable.ts). Paths are absolute, and as the node sees them (file-routes.ts). `actors`: the file
  * with the node's actors, if there is one. `rowsIn` serves `mesh check`.
  */
 export const controlRoutes = (
@@ -82,11 +83,14 @@ export const controlRoutes = (
   actors: string | undefined,
   rowsIn: RowsIn,
   exportOf: ExportOf,
+  sendBackup: SendBackup,
+  copies: FileCopies,
 ) => ({
   ...operationRoutes(node),
   ...callRoutes(node),
   ...poolRoutes(node),
   ...lineRoutes(node, exportOf),
+  ...fileRoutes(sendBackup, copies),
 
   'POST /v1/actors': route(
     { type: optional(filled), prefix: someText, after: optional(filled), limit: optional(positive) },
@@ -193,13 +197,16 @@ export const controlRoutes = (
       force: optional(flag),
     },
     ({ id, type, source, key, ...options }) =>
-      node.admin.actors
-        .restore(type, {
-          ...options,
-          source: source && { url: source, ...(key && { key }) },
-          onProgress: (progress) => restores.set(id, progress),
-        })
-        .finally(() => restores.delete(id)),
+      copies.keepFor(
+        source,
+        node.admin.actors
+          .restore(type, {
+            ...options,
+            source: source && { url: source, ...(key && { key }) },
+            onProgress: (progress) => restores.set(id, progress),
+          })
+          .finally(() => restores.delete(id)),
+      ),
   ),
   /** `progress` is left out before the first actors are compared, and after the end. */
   'POST /v1/restore-progress': route({ id: filled }, ({ id }) => ({ progress: restores.get(id) })),

@@ -1,6 +1,7 @@
 // The client's side of a local socket (serve.ts): one request per connection, and errors as ControlError with the server's code.
 
 import type { ClientRequest, RequestOptions } from 'node:http'
+import type { Socket } from 'node:net'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { MeshError } from '../../api/errors.ts'
@@ -18,6 +19,8 @@ export interface SocketDelegate {
   readonly what: string
   /** The whole sentence for the case that nobody answers. */
   readonly notRunning: string
+  /** Asked when nobody answers. Resolves with another sentence if the server is there, but has no socket at present. */
+  readonly whyDeaf?: () => Promise<string | undefined>
 }
 
 /** Parses a line of a good answer in place of `JSON.parse`. */
@@ -46,6 +49,9 @@ const parseText: LineParser = (line) => JSON.parse(line.toString())
 /** `JSON.stringify` alone writes 0 for it [json-arrives-as-written]. */
 const withMinusZero = (_key: string, value: unknown): unknown =>
   Object.is(value, -0) ? (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON('-0') : value
+
+const isAbsent = (error: unknown): boolean =>
+  ['ENOENT', 'ENOTDIR', 'ECONNREFUSED'].includes((error as NodeJS.ErrnoException).code ?? '')
 
 export class ControlSocket {
   readonly #directory: string
@@ -138,7 +144,7 @@ export class ControlSocket {
     const createConnection: RequestOptions['createConnection'] = (_, created) =>
       // A peer of another release may misread the request, and this one its answer.
       void refuseOtherOrOldFormat(this.#directory)
-        .then(() => connectTo(this.#directory, signal))
+        .then(() => this.#connect(signal))
         .then((socket) => created(null, socket), created as (error: Error) => void)
     const outgoing = request({ createConnection, method, path, headers }, (response) => {
       const read = (line: Buffer): unknown => {
@@ -146,12 +152,15 @@ export class ControlSocket {
         if (response.statusCode !== 200) throw errorFromWire(isEmpty ? '' : this.#parse(line))
         return isEmpty ? undefined : heard(this.#parse(line, parse))
       }
+      const hangUp = (error: unknown): void => {
+        fail(error)
+        outgoing.destroy()
+      }
       const guarded = (step: () => void): void => {
         try {
           step()
         } catch (error) {
-          fail(error)
-          outgoing.destroy()
+          hangUp(error)
         }
       }
       // Not with node:readline, which also ends a line at U+2028. JSON may contain that.
@@ -165,7 +174,7 @@ export class ControlSocket {
         }
         rest.push(chunk.subarray(from))
         response.pause()
-        guarded(() => Promise.all(lines.map(read)).then(() => response.resume(), fail))
+        guarded(() => Promise.all(lines.map(read)).then(() => response.resume(), hangUp))
       })
       response.on('error', (error) => fail(this.#failure(error)))
       response.on('end', () => {
@@ -177,6 +186,15 @@ export class ControlSocket {
     return outgoing.on('error', (error) => fail(this.#failure(error))).end(sent)
   }
 
+  async #connect(signal: AbortSignal): Promise<Socket> {
+    try {
+      return await connectTo(this.#directory, signal)
+    } catch (error) {
+      const message = isAbsent(error) ? await this.#delegate.whyDeaf?.() : undefined
+      throw message === undefined ? error : new ControlError({ code: 'NO_ANSWER', message })
+    }
+  }
+
   #parse(line: Buffer, parse = parseText): unknown {
     try {
       return parse(line)
@@ -186,9 +204,9 @@ export class ControlSocket {
   }
 
   #failure(error: NodeJS.ErrnoException): ControlError {
+    if (error instanceof ControlError) return error
     if (error instanceof MeshError) return new ControlError({ code: error.code, message: error.message })
-    if (['ENOENT', 'ENOTDIR', 'ECONNREFUSED'].includes(error.code ?? ''))
-      return new ControlError({ code: 'NOT_RUNNING', message: this.#delegate.notRunning })
+    if (isAbsent(error)) return new ControlError({ code: 'NOT_RUNNING', message: this.#delegate.notRunning })
     if (!isForbidden(error)) return this.#noAnswer(`broke off: ${error.message}`)
     return new ControlError({
       code: 'NOT_ALLOWED',

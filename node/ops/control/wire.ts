@@ -9,6 +9,9 @@ import { toReadable } from './readable.ts'
 /** Limits a request, such as a call with its arguments. Larger values belong in an app, not on a command line. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024
 
+/** The bytes of a file cross the socket in pieces of this size. */
+export const PIECE_BYTES = 1024 * 1024
+
 export const tooLargeRequest = (): MeshError<'TOO_LARGE'> =>
   new MeshError(
     'TOO_LARGE',

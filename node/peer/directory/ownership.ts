@@ -25,6 +25,7 @@ const OWN_NAMES = [
   'inventory',
   'rows',
   'retained',
+  'incoming',
   'page-parts',
   'page-receipts',
   'identity.key',
@@ -32,6 +33,9 @@ const OWN_NAMES = [
   'control.sock',
   ...['peer', 'access', 'listen', 'control', 'releases'].map((name) => `${name}.info`),
 ]
+/** The folder for copies of commands' files (ops/control/file-routes.ts). */
+export const copiesIn = (dataDir: string): string => join(dataDir, 'incoming')
+
 /** The endings of a file that is being replaced, of the marker of a restore, and of a store that was set aside. */
 const ENDING = /\.([0-9a-f]{8}|restoring|damaged-\w+)$/
 const isOwnName = (name: string): boolean => OWN_NAMES.includes(name.replace(ENDING, ''))

@@ -5,7 +5,7 @@
 
 import { stat } from 'node:fs/promises'
 import { isDate } from 'node:util/types'
-import { checkAddress, openObjects } from '../../../../checkpoint/archive/address.ts'
+import { checkAddress, isInBucket, openObjects } from '../../../../checkpoint/archive/address.ts'
 import { BackupFile, NoBackup } from '../../../../checkpoint/archive/backup-file.ts'
 import {
   type ArchiveCut,
@@ -93,7 +93,7 @@ async function openSource(source: string | ArchiveAddress, key: Cipher | undefin
 export function checkedAddress(address: ArchiveAddress): string {
   try {
     const url = checkAddress(address)
-    if (url.startsWith('s3://')) checkInstalled(S3_CLIENT, 'an archive in a bucket')
+    if (isInBucket(url)) checkInstalled(S3_CLIENT, 'an archive in a bucket')
     return url
   } catch (cause) {
     throw new MeshError('BAD_INPUT', reasonOf(cause))

@@ -1,23 +1,32 @@
 // A backup file is an archive with one moment.
 
-import { BackupFile } from '../../../../checkpoint/archive/backup-file.ts'
+import { packBackup } from '../../../../checkpoint/archive/backup-file.ts'
 import { type ArchivedLog, Catalog } from '../../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
 import { PartStore } from '../../../../checkpoint/archive/parts.ts'
 import { emptyLog, LogUpload } from '../../../../checkpoint/archive/stored-log.ts'
+import { type ByteSink, writeWhole } from '../../../../checkpoint/archive/whole-file.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { snapshotBlocks } from '../../../../mesh/registry/blocks.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { Moment } from './moment.ts'
 import type { BlockStream } from './terms.ts'
 
-/** Writes `moment` as a backup file. Resolves with the size of the file in bytes. */
-export function writeMoment(
-  file: string,
-  { stamp, registry: table, lacks }: Moment,
+type MomentContent = [
+  moment: Moment,
   blocksIn: (journal: JournalEntry) => BlockStream,
   key: Cipher | undefined,
+]
+
+/** Writes `moment` as a backup file. Resolves with the size of the file in bytes. */
+export const writeMoment = (file: string, ...content: MomentContent): Promise<number> =>
+  writeWhole(file, (write) => packMoment(write, ...content))
+
+/** The same for any taker of its bytes. */
+export function packMoment(
+  write: ByteSink,
+  ...[{ stamp, registry: table, lacks }, blocksIn, key]: MomentContent
 ): Promise<number> {
   const fill = async (objects: ObjectStore): Promise<void> => {
     const store = new PartStore(objects, '', key)
@@ -39,5 +48,5 @@ export function writeMoment(
     catalog.meshVersion = table.version
     await catalog.commit({ meshId, clockSteps, spans, position, lacks: lacks.map(({ type }) => type) }, logs)
   }
-  return BackupFile.write(file, fill, table.version)
+  return packBackup(write, fill, table.version)
 }

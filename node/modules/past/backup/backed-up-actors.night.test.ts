@@ -45,6 +45,7 @@ test('each actor comes once with its newest state, however many partitions there
       { url: file, key },
       {
         partitionBytes,
+        directory,
         isWanted: (type) => type === 'Notes',
         makeRef: () => undefined,
         pause: async () => {},

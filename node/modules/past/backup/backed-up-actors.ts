@@ -6,7 +6,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, open, rm } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import type { ObjectStore } from '../../../../checkpoint/archive/object-store.ts'
@@ -97,8 +97,8 @@ export interface ActorsWanted extends Replayer {
   readonly onHead?: (registry: RegistryState, at: number) => void
   /** Awaited after each piece of work, so that the caller can throttle the reading. */
   readonly spend: (records: number, bytes: number) => unknown
-  /** The directory for the temporary file of the partitions. Default: that of the backup. */
-  readonly directory?: string
+  /** The directory for the temporary file of the partitions. */
+  readonly directory: string
   readonly partitionBytes?: number
 }
 
@@ -107,7 +107,7 @@ export async function* actorsIn(
   backup: ArchiveAddress,
   wanted: ActorsWanted,
 ): AsyncGenerator<readonly [ActorKey, ReplayedActor | Error]> {
-  const { isWanted, onHead = () => {}, spend, directory = dirname(backup.url) } = wanted
+  const { isWanted, onHead = () => {}, spend, directory } = wanted
   const { registry, partitions } = await readSource(backup, 'checked', async (objects, key) => {
     const { reader, moment } = await momentIn(objects, key)
     onHead(moment.registry, moment.at)

@@ -2,6 +2,7 @@
 // copies all journals up to there, without the deleted actors (backup-filter.ts). Calls go on all the while.
 
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
+import { type ByteSink, writeWhole } from '../../../../checkpoint/archive/whole-file.ts'
 import { anything, flag, object, text } from '../../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
@@ -18,7 +19,7 @@ import { keyIn } from '../archive/archive-key.ts'
 import { userErrorOf } from '../archive/archive-reader.ts'
 import { hostsAndKeepers } from '../archive/archiver.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
-import { writeMoment } from '../archive/moment-file.ts'
+import { packMoment } from '../archive/moment-file.ts'
 import { type BlockStream, wholeBlocksOf } from '../archive/terms.ts'
 import type { PastParts } from '../parts.ts'
 import { BackupFilter } from './backup-filter.ts'
@@ -46,9 +47,15 @@ export class Backups {
   }
 
   async write(file: string, options: BackupOptions = {}): Promise<BackupOutcome> {
-    checkHost(this.#init.mesh, 'a backup')
-    const key = this.#keyFor(options)
-    return this.withMoment((moment, lease) => this.#write(file, key, moment, lease))
+    return {
+      file,
+      ...(await this.#backUp(options, `writing the backup to ${file}`, (pack) => writeWhole(file, pack))),
+    }
+  }
+
+  /** Gives `write` the bytes of the file. */
+  send(write: ByteSink, options: BackupOptions): Promise<Omit<BackupOutcome, 'file'>> {
+    return this.#backUp(options, 'the backup', (pack) => pack(write))
   }
 
   /** Gives the present moment to `use`. No journal is retired meanwhile, as long as `use` renews the lease. */
@@ -69,29 +76,39 @@ export class Backups {
     }
   }
 
-  async #write(
-    file: string,
+  /** `deliver` gives `pack` a taker for the bytes. `what` names the work in errors. */
+  async #backUp(
+    options: BackupOptions,
+    what: string,
+    deliver: (pack: (write: ByteSink) => Promise<number>) => Promise<number>,
+  ): Promise<Omit<BackupOutcome, 'file'>> {
+    checkHost(this.#init.mesh, 'a backup')
+    const key = this.#keyFor(options)
+    return this.withMoment(async (moment, lease) => {
+      const { at, registry: table, lacks } = moment
+      const bytes = await deliver((write) => this.#copy(write, key, moment, lease)).catch(
+        (cause: unknown) => {
+          const failed = `${what} failed: ${reasonOf(cause)}`
+          if (hasCode(cause, 'MESH_UNAVAILABLE'))
+            throw new MeshError('MESH_UNAVAILABLE', `${failed}. Try again`, { cause })
+          throw new MeshError('BAD_INPUT', failed, { cause })
+        },
+      )
+      return {
+        at,
+        actors: livingIn(table.shards.values().filter(isCounted)),
+        bytes,
+        ...(lacks.length > 0 && { lacks }),
+      }
+    })
+  }
+
+  async #copy(
+    write: ByteSink,
     key: Cipher | undefined,
     moment: Moment,
     lease: JournalLease,
-  ): Promise<BackupOutcome> {
-    const { at, registry: table, lacks } = moment
-    const bytes = await this.#copy(file, key, moment, lease).catch((cause: unknown) => {
-      const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
-      if (hasCode(cause, 'MESH_UNAVAILABLE'))
-        throw new MeshError('MESH_UNAVAILABLE', `${failed}. Try again`, { cause })
-      throw new MeshError('BAD_INPUT', failed, { cause })
-    })
-    return {
-      file,
-      at,
-      actors: livingIn(table.shards.values().filter(isCounted)),
-      bytes,
-      ...(lacks.length > 0 && { lacks }),
-    }
-  }
-
-  async #copy(file: string, key: Cipher | undefined, moment: Moment, lease: JournalLease): Promise<number> {
+  ): Promise<number> {
     const filter = new BackupFilter(moment.registry, moment.at)
     for (const journal of moment.registry.journals.values()) {
       let blockNumber = 0
@@ -103,7 +120,7 @@ export class Backups {
       for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
     }
     riseAtOnce(moment.registry, moment.registry.nextVersion)
-    return writeMoment(file, moment, filtered, key)
+    return packMoment(write, moment, filtered, key)
   }
 
   restoreActors(type: string, options: RestoreActorsOptions = {}): Promise<RestoredActors> {

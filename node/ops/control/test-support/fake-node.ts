@@ -19,6 +19,7 @@ import type { RestoreActorsOptions } from '../../../api/restoring.ts'
 import type { ActorStatus, GroupStatus } from '../../../api/status.ts'
 import type { WorkflowPage } from '../../../api/workflow-types.ts'
 import { groupLetters } from '../../../kernel/admin/letter-groups.ts'
+import { FileCopies } from '../file-routes.ts'
 import { controlRoutes } from '../routes.ts'
 import { serveNode } from '../serve.ts'
 import { fakeKv } from './fake-kv.ts'
@@ -220,10 +221,7 @@ export class FakeNode implements MeshNode {
       },
     },
     resume: async (): Promise<void> => void this.asked.push('resume'),
-    backup: async (file: string) => {
-      this.asked.push(`backup ${file}`)
-      return { file, at: 0, actors: 2, bytes: 1000 }
-    },
+    backup: notFaked,
     members: {
       list: (): readonly MemberStatus[] => this.currentMembers,
       invite: (): Promise<string> => Promise.resolve('mesh2-fake-invite'),
@@ -398,5 +396,12 @@ function notFaked(): never {
 export const startControlServer = (node: FakeNode, actors?: string) =>
   serveNode(
     node.dataDir,
-    controlRoutes(node, actors, notFaked, (type) => (node as MeshNode).changes(type, { follow: false })),
+    controlRoutes(
+      node,
+      actors,
+      notFaked,
+      (type) => (node as MeshNode).changes(type, { follow: false }),
+      notFaked,
+      new FileCopies(node.dataDir, notFaked),
+    ),
   )
