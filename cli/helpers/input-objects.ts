@@ -91,6 +91,7 @@ class Cutter {
   /** The position after the brace that closes the open object. Undefined if a later chunk has that brace. */
   #endOfObject(chunk: Buffer, from: number): number | undefined {
     for (let at = from; at < chunk.length; at++) {
+      if (this.#isInString && !this.#isEscaped) at = endOfPlainText(chunk, at)
       const byte = chunk[at]
       if (byte === NEWLINE) {
         if (this.#isInString) throw notJson(this.#line, 'a string has no end. Check its quotes')
@@ -103,6 +104,15 @@ class Cutter {
     }
     return undefined
   }
+}
+
+/** Skips the bytes of a string that have no meaning of their own. Most bytes of a large state are such. */
+function endOfPlainText(chunk: Buffer, from: number): number {
+  for (let at = from; at < chunk.length; at++) {
+    const byte = chunk[at]
+    if (byte === QUOTE || byte === BACKSLASH || byte === NEWLINE) return at
+  }
+  return chunk.length
 }
 
 const notJson = (line: number, why: string): Error => new UsageError(`line ${line}: it is not JSON: ${why}`)

@@ -90,7 +90,11 @@ export function readWord(word: string): unknown {
   }
 }
 
-const SCALAR = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|true|false|null/y
+/**
+ * What needs no check. A double keeps any decimal of 15 digits, and programs print fractions with up to 17 digits to name a double.
+ */
+const SHORT_SCALAR = /-?(?:0\.0{0,9}\d{1,17}|(?=\d{1,15}(?!\d))[\d.]{1,18})(?![\d.eE])|true|false|null/y
+const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 
 /** Throws the first fault of `text`. `brokenAt`: it is no JSON, and the fault is at this position or before it. */
 function scan(text: string, brokenAt?: number): void {
@@ -143,11 +147,16 @@ function scan(text: string, brokenAt?: number): void {
         break
       }
       default: {
-        SCALAR.lastIndex = at
-        const [scalar] = SCALAR.exec(text) ?? []
-        if (scalar === undefined) throw unfit(NOT_JSON)
-        if (isJson && token <= '9' && !isKept(scalar)) throw unfit(rounded(scalar))
-        at += scalar.length - 1
+        SHORT_SCALAR.lastIndex = at
+        if (SHORT_SCALAR.test(text)) {
+          at = SHORT_SCALAR.lastIndex - 1
+          break
+        }
+        NUMBER.lastIndex = at
+        const number = NUMBER.exec(text)?.[0]
+        if (number === undefined) throw unfit(NOT_JSON)
+        if (isJson && !isKept(number)) throw unfit(rounded(number))
+        at += number.length - 1
       }
     }
     previous = token
@@ -174,8 +183,6 @@ function rounded(number: string): Finding {
   }
 }
 
-/** A double keeps any decimal of 15 digits, and programs print up to 17 to name a double. */
-const SAFE_DIGITS = 15
 const DOUBLE_DIGITS = 17
 /** The limit of `toPrecision`. */
 const MOST_DIGITS = 100
@@ -188,18 +195,11 @@ export const digitsOf = (number: string): string =>
 
 /** Whether the nearest double is the number that was written, or one that a program prints like this. */
 function isKept(written: string): boolean {
-  const hasExponent = written.includes('e') || written.includes('E')
-  const isFraction = written.includes('.')
-  if (!hasExponent && written.length <= SAFE_DIGITS) return true
-  // Most long numbers are fractions of 17 digits, which need no conversion.
-  if (!hasExponent && isFraction && written.indexOf('.') <= SAFE_DIGITS)
-    if (written.length - written.search(/[1-9]|$/) <= DOUBLE_DIGITS && written.length < MOST_DIGITS)
-      return true
   const size = Math.abs(Number(written))
   const digits = digitsOf(written)
   if (size === 0 || size === Number.POSITIVE_INFINITY) return digits === ''
   if (digits === digitsOf(String(size))) return true
-  if (!hasExponent && !isFraction) return false
+  if (!/[.eE]/.test(written)) return false
   const mayBeId = size > Number.MAX_SAFE_INTEGER && size < FIRST_WITH_EXPONENT
   if (digits.length <= DOUBLE_DIGITS && !mayBeId) return true
   return digits.length <= MOST_DIGITS && digits === digitsOf(size.toPrecision(digits.length))

@@ -19,4 +19,7 @@ test('the files of an app are read as Windows saves them, and one that is no tex
   expect(project.resolve('@/main', main, ['import'])).toBe(main)
   write('main.ts', '// é', 'latin1')
   expect(() => project.source(main)).toThrow('main.ts, line 1: it is not text')
+  write('main.ts', '', 'utf8')
+  write('package.json', '{"type":"module",}', 'utf8')
+  expect(() => project.source(main)).toThrow('package.json is not JSON')
 })

@@ -56,7 +56,7 @@ export class Project {
       options: this.#configOf(file)?.config.compilerOptions ?? {},
       isModule:
         /\.m[jt]s$/.test(file) ||
-        (!/\.c[jt]s$/.test(file) && !!manifest && JSON.parse(readText(manifest)).type === 'module'),
+        (!/\.c[jt]s$/.test(file) && !!manifest && manifestIn(manifest).type === 'module'),
     }
   }
 
@@ -156,12 +156,22 @@ class ConfigTexts extends Map<string, string> {
   }
 }
 
+/** Throws BAD_INPUT if the package.json is no JSON. */
+function manifestIn(file: string): { readonly type?: unknown } {
+  const text = readText(file)
+  try {
+    return JSON.parse(text)
+  } catch (error) {
+    throw new MeshError('BAD_INPUT', `${file} is not JSON: ${(error as Error).message}`)
+  }
+}
+
 /** enhanced-resolve alone fails at the byte order mark of a package.json. */
 const FILE_SYSTEM = {
   ...fs,
   readJsonSync(file: string): unknown {
     try {
-      return JSON.parse(readText(file))
+      return manifestIn(file)
     } catch (error) {
       // An error with a code would pass for a missing file.
       throw error instanceof MeshError ? new SyntaxError(error.message) : error
