@@ -128,6 +128,58 @@ test.skipIf(CHROMIUM === undefined)(
   },
 )
 
+test.skipIf(CHROMIUM === undefined)('its page loses no note and no like, or says so', LONG, async () => {
+  const made = init('lossless --port 0')
+  const address = await made.prints(ADDRESS)
+  const browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'] })
+  onTestFinished(() => browser.close())
+  const page = await browser.newPage()
+  const other = await browser.newPage()
+  for (const each of [page, other]) {
+    each.setDefaultTimeout(PATIENCE.timeout)
+    await each.goto(address)
+    await each.locator('.live').waitFor()
+  }
+  const input = page.getByLabel('Your idea')
+  const add = async (text: string, on = page): Promise<void> => {
+    await on.getByLabel('Your idea').fill(text)
+    await on.keyboard.press('Enter')
+  }
+  const expectCards = (...cards: string[]) =>
+    expect.poll(() => page.locator('li').allTextContents(), PATIENCE).toEqual(cards)
+
+  // Another visitor's note moves the button, between the press and the release.
+  await add('first')
+  await page.getByText('♥ 0').hover()
+  await page.mouse.down()
+  await add('second', other)
+  await expectCards('second♥ 0', 'first♥ 0')
+  await page.mouse.up()
+  await expectCards('second♥ 0', 'first♥ 1')
+
+  // Vite reloads the page when its server is back.
+  await made.kill()
+  await add('while down')
+  await page.getByText('♥ 1').click()
+  await page.getByRole('button', { name: 'Waiting…' }).waitFor()
+  expect(await input.inputValue()).toBe('while down')
+  await Promise.all([
+    page.waitForEvent('load'),
+    start(`cd lossless && npm run dev -- --strictPort --port ${new URL(address).port}`).prints(ADDRESS),
+  ])
+  await page.getByRole('button', { name: 'Add' }).waitFor()
+  await expectCards('while down♥ 0', 'second♥ 0', 'first♥ 2')
+  expect(await input.inputValue()).toBe('')
+
+  const board = read('lossless/board.ts').replace(/(?<=MAX_NOTES = )\d+/, '3')
+  writeFileSync(join(folder, 'lossless/board.ts'), board.replace('we build', 'we keep'))
+  await page.getByText('What shall we keep?').waitFor()
+  await add('one too many')
+  await page.getByRole('alert').getByText('The board is full.').waitFor()
+  expect(await input.inputValue()).toBe('one too many')
+  await expectCards('while down♥ 0', 'second♥ 0', 'first♥ 2')
+})
+
 test('after a failed installation, the files stay, and it says how to go on', LONG, async () => {
   const { code, printed } = await init('failed', { INSTALL: 'echo no network; exit 7' }).ended
   expect(code).toBe(1)

@@ -6,7 +6,8 @@ export interface Note {
   likes: number
 }
 
-const MAX_NOTES = 60
+/** Each page shows all notes, so there has to be a limit. */
+const MAX_NOTES = 500
 
 /** There is no code that saves: the mesh stores each change of `this.state` before the caller gets its answer. */
 export class Board extends Actor {
@@ -14,9 +15,9 @@ export class Board extends Actor {
   override state = { notes: [] as Note[], lastId: 0 }
 
   add(text: string) {
+    if (this.state.notes.length >= MAX_NOTES) throw new PublicError('BOARD_FULL', 'The board is full.')
     const id = ++this.state.lastId
     this.state.notes.push({ id, text, likes: 0 })
-    if (this.state.notes.length > MAX_NOTES) this.state.notes.shift()
     return id
   }
 
