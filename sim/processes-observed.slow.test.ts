@@ -99,17 +99,18 @@ test('[broken-release-is-not-ready]: each process answers for the releases on it
 
 test('the holder has the warnings of its processes while they last, and takes none from other machines', async () => {
   const { mesh, at } = await machines()
-  const own = { full: ['a state is large'] }
-  const [holder, process] = [new MachineWarnings(at('a'), { full: [] }), new MachineWarnings(at('a.1'), own)]
+  const own = { full: { warnings: ['a state is large'] } }
+  const holder = new MachineWarnings(at('a'), { full: { warnings: [] } })
+  const process = new MachineWarnings(at('a.1'), own)
   const afterSeconds = async (seconds: number) => {
     for (let n = 0; n < seconds; n++) {
       for (const each of [holder, process]) each.look()
       await mesh.clock.run(1000)
     }
-    return holder.full
+    return holder.full.warnings
   }
   await expect(mesh.await(at('b').ask(peerId('a'), WARNINGS, ['x'], 1000))).rejects.toThrow('its own machine')
   expect(await afterSeconds(5)).toEqual(['a state is large'])
-  own.full = []
+  own.full.warnings = []
   expect(await afterSeconds(4)).toEqual([])
 })

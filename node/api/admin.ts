@@ -30,7 +30,15 @@ import type { PeerMetrics } from './metrics.ts'
 import type { MigrateOptions } from './migrations.ts'
 import type { PoolAdmin } from './pools.ts'
 import type { RestoreActorsOptions, RestoredActors } from './restoring.ts'
-import type { ActorStatus, CopyStatus, GroupStatus, IndexNotice, PeerRef, Risk } from './status.ts'
+import type {
+  ActorStatus,
+  CopyStatus,
+  GroupStatus,
+  IndexNotice,
+  PeerRef,
+  Risk,
+  WarningDetail,
+} from './status.ts'
 import type { FinalizeOutcome, UpgradeStatus } from './upgrade.ts'
 import type { WorkflowPage, WorkflowQuery } from './workflow-types.ts'
 
@@ -323,6 +331,8 @@ export interface NodeStatus {
   readonly retained?: { readonly bytes: number; readonly since: number }
   /** Sentences for people about what is wrong, including the risks that are not intended, and the warnings of attached processes. */
   readonly warnings: readonly string[]
+  /** The holder's own warnings as data. `admin.metrics()` has those of all processes. Left out if there is none, and by a holder of 0.6. */
+  readonly warningDetails?: readonly WarningDetail[]
   readonly uptimeMs: number
   /** Bytes. */
   readonly memory: { readonly rss: number; readonly heapUsed: number }

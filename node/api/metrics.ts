@@ -1,6 +1,6 @@
 // The public types of what peers measure. Only types and the bounds of the histogram are here.
 
-import type { ActorName, IndexNotice, PeerRef } from './status.ts'
+import type { ActorName, IndexNotice, PeerRef, WarningDetail } from './status.ts'
 
 /** Upper bounds of the buckets in {@link MethodMetrics.times}, in milliseconds. Longer runs are in one more bucket. */
 export const TIME_BOUNDS_MS: readonly number[] = [
@@ -34,6 +34,8 @@ export interface MeasuredPeer {
   readonly actors: readonly BusyActor[]
   /** Sentences for people, as in `admin.status()`, but without the errors of apps. */
   readonly warnings: readonly string[]
+  /** The same as data. Left out if there is none, and by a peer of 0.6. */
+  readonly warningDetails?: readonly WarningDetail[]
   /** As in its `admin.status()`. */
   readonly indexes?: readonly IndexNotice[]
   /** How late the peer's timers were in the last seconds. If that is long, the process was busy or stopped. */

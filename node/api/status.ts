@@ -1,5 +1,7 @@
 // The public types of an actor's status.
 
+import type { WarningCode } from '../../mesh/warning-codes.ts'
+
 /** A peer's ID, and its name for people. */
 export interface PeerRef {
   readonly peerId: string
@@ -10,6 +12,15 @@ export interface PeerRef {
 export interface ActorName {
   readonly type: string
   readonly name: string
+}
+
+/** A warning as data. */
+export interface WarningDetail {
+  readonly code: WarningCode
+  /** The sentence, as in `warnings`. */
+  readonly text: string
+  /** The actors that the sentence names. */
+  readonly actors: readonly ActorName[]
 }
 
 /** Where an actor lives. Most actors share that with the others of their shard, and also `epoch` and `restarts`. */

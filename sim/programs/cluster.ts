@@ -243,7 +243,7 @@ export class Cluster {
       runtime,
       events,
       network: { missing: () => new Map(), connected: () => [] },
-      warnings: { full: [] },
+      warnings: { full: { warnings: [] } },
       actorView: new ActorView({ driver, runtime, clock }),
     })
     if (this.#library === PRESENT) guardMembers('node', node)

@@ -15,7 +15,7 @@ import { guarded } from '../../node/kernel/call/untracked.ts'
 import type { KernelHarness } from '../../node/kernel/kernel.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
-import { inFull } from '../../node/ops/observe/lasting-warnings.ts'
+import { inFull, warningFields } from '../../node/ops/observe/lasting-warnings.ts'
 import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
 import { classWarnings } from '../../node/ops/observe/migration-warnings.ts'
 import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
@@ -173,10 +173,8 @@ export class PeerNode extends BaseNode implements MeshNode {
       network: { missing: () => new Map(), connected: () => [] },
       warnings: {
         get full() {
-          return [
-            ...meshWarnings(driver, clock.now() - startedAt),
-            ...classWarnings(runtime.queries, name),
-          ].map(inFull)
+          const ofMesh = meshWarnings(driver, clock.now() - startedAt)
+          return warningFields([...ofMesh, ...classWarnings(runtime.queries, name)], inFull)
         },
       },
       actorView: new ActorView({ driver, runtime, clock: time.clock }),

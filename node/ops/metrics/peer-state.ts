@@ -95,7 +95,7 @@ export interface PeerStateParts {
   readonly memoryBytes: number
   readonly diskReserveBytes: number
   readonly disk: (() => Promise<DiskMetrics>) | undefined
-  readonly warnings: { readonly texts: readonly string[] }
+  readonly warnings: { readonly shared: { readonly warnings: readonly string[] } }
   readonly risks: () => readonly Risk[]
   readonly headChanges: { readonly count: number }
 }
@@ -110,7 +110,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerGauges> {
     background: driver.background.metrics,
     isHead: driver.isHead,
     headChanges: headChanges.count,
-    warnings: warnings.texts.length,
+    warnings: warnings.shared.warnings.length,
     risks: parts.risks(),
     members: living.length,
     wrongClocks: living.filter(({ description }) => description.clockAheadMs !== undefined).length,

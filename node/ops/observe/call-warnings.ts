@@ -97,6 +97,7 @@ export class CallWarnings {
       code: 'LONG_CALL',
       badness: forMs,
       text: `${method} has been running on ${actor} for ${roughly(forMs)}${usually}${others}. ${help}`,
+      actors: awaits === undefined ? [actor] : [actor, awaits as ActorKey],
       over: `no call of ${method} is running unusually long on this peer`,
     }
   }
@@ -121,6 +122,7 @@ const crowded = (
   code: 'LONG_MAILBOX',
   badness: waiting,
   text: `${calls(waiting)} for ${actor}, the first one for ${roughly(waitingMs)}: calls arrive faster than the actor can run them. Make ${longest?.method ?? 'its methods'} faster, spread the calls over more actors, or give methods that only read the option read: true`,
+  actors: [actor],
   over: `no ${typeOfActor(actor)} actor on this peer has a backlog of calls`,
 })
 
@@ -129,6 +131,7 @@ const locked = (actor: ActorKey, lock: TransactionLock, forMs: number): RankedWa
   code: 'LONG_CALL',
   badness: forMs,
   text: `${lockedBy(actor, lock, forMs)}. "${commandLine('mesh explain', [actor])}" says more`,
+  actors: lock.primary === undefined ? [actor] : [actor, lock.primary],
   over: `no ${typeOfActor(actor)} actor on this peer has been locked for long`,
 })
 
@@ -137,6 +140,7 @@ const notReady = (actor: ActorKey, waiting: number, waitingMs: number, problem: 
   code: 'NOT_READY',
   badness: waitingMs,
   text: `${actor} has not been ready for ${roughly(waitingMs)}, and ${calls(waiting)} for it`,
+  actors: [actor],
   cause: problem,
   over: `no calls on this peer are waiting for ${typeOfActor(actor)} actors to become ready`,
 })
@@ -146,6 +150,7 @@ const unsaved = (actor: ActorKey, forMs: number): RankedWarning => ({
   code: 'NOT_SAVED',
   badness: forMs,
   text: `calls of ${actor} have run, but have been waiting for its replicas for ${roughly(forMs)}. Restart the peers that "mesh members" shows as lost, or look for a full disk or an overloaded machine among the replicas that "mesh actors" shows`,
+  actors: [actor],
   over: 'calls are no longer waiting for replicas',
 })
 

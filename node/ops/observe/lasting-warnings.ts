@@ -1,7 +1,9 @@
 // Warnings that a person should know of. The log gets each once when it has lasted for a moment, and once when it is
 // over. A flapping warning counts as continuous.
 
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { WarningCode } from '../../../mesh/warning-codes.ts'
+import type { WarningDetail } from '../../api/status.ts'
 
 export interface Warning {
   /** Several warnings with the same key are one for the log. */
@@ -10,6 +12,8 @@ export interface Warning {
   readonly code: WarningCode
   /** What is wrong, since when, and what to do. */
   readonly text: string
+  /** The actors that `text` names. A name can have any character, so nobody could find its end in the sentence. */
+  readonly actors?: readonly ActorKey[]
   /** Shown on this peer only, because it can contain the error of an app. */
   readonly cause?: string
   /** The text for the log when the warning clears. */
@@ -63,6 +67,25 @@ export const resolved = (text: string): string => `${RESOLVED}${text}`
 export const isResolved = (text: string): boolean => text.startsWith(RESOLVED)
 
 export const inFull = ({ text, cause }: Warning): string => (cause === undefined ? text : `${text}: ${cause}`)
+
+/** The warnings in a status or in metrics. */
+export interface WarningFields {
+  readonly warnings: readonly string[]
+  readonly warningDetails?: readonly WarningDetail[]
+}
+
+/** `textOf` decides whether the causes are shown. */
+export function warningFields(
+  present: readonly Warning[],
+  textOf: (warning: Warning) => string,
+): WarningFields {
+  const warningDetails = present.map((warning) => ({
+    code: warning.code,
+    text: textOf(warning),
+    actors: (warning.actors ?? []).map((key) => ({ type: typeOfActor(key), name: nameOfActor(key) })),
+  }))
+  return { warnings: warningDetails.map(({ text }) => text), ...(present.length > 0 && { warningDetails }) }
+}
 
 /** `14 s`, `3 min`, `2 h`. */
 export function roughly(ms: number): string {

@@ -4,6 +4,7 @@ import { anything, list, text } from '../../../checkpoint/shapes.ts'
 import { isAttached, machineOf, type PeerId } from '../../../mesh/ids.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
+import type { WarningFields } from './lasting-warnings.ts'
 import { answerOnMachine } from './processes.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -27,8 +28,10 @@ export class MachineWarnings {
     )
   }
 
-  get full(): readonly string[] {
-    return [...new Set([...this.#own.full, ...this.#received.values().flatMap(({ texts }) => texts)])]
+  get full(): WarningFields {
+    const own = this.#own.full
+    const received = this.#received.values().flatMap(({ texts }) => texts)
+    return { ...own, warnings: [...new Set([...own.warnings, ...received])] }
   }
 
   /** To be called every second. */
@@ -36,7 +39,8 @@ export class MachineWarnings {
     const { self, now } = this.#driver
     for (const [peer, { at }] of this.#received) if (now - at > KEPT_MS) this.#received.delete(peer)
     // A silent holder would read the warnings about itself only when they are over.
-    const texts = isAttached(self) && this.#driver.silentHolder?.() === undefined ? this.#own.full : []
+    const texts =
+      isAttached(self) && this.#driver.silentHolder?.() === undefined ? this.#own.full.warnings : []
     if (texts.length > 0) this.#driver.ask(machineOf(self), WARNINGS, texts, KEPT_MS).catch(() => {})
   }
 }

@@ -221,13 +221,14 @@ function waitingActors(driver: MeshDriver): readonly Warning[] {
     const who = isHashed(actor.key)
       ? count(size, `${type} actor waits`, `${type} actors wait`)
       : `${actor.key} waits`
-    return { count: size, text: actor.owner === null ? `${who} for an owner: ${why}` : why }
+    const text = actor.owner === null ? `${who} for an owner: ${why}` : why
+    return { count: size, text, actors: isHashed(actor.key) ? [] : [actor.key] }
   })
-  const listed = lines.slice(0, WAITING_LISTED).map(({ text }) => text)
+  const listed = lines.slice(0, WAITING_LISTED).map(({ text, actors }) => ({ text, actors }))
   const more = actorsIn(lines.slice(WAITING_LISTED))
-  if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
+  if (more > 0) listed.push({ text: `${more} more actors wait. "mesh actors" lists them`, actors: [] })
   const warning = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actors are waiting' } as const
-  return listed.map((text) => ({ ...warning, text }))
+  return listed.map((line) => ({ ...warning, ...line }))
 }
 
 /** Empty if the actor does not wait, is about to get an owner, or is in the warning about unfit states or consumers. */

@@ -12,7 +12,7 @@ import {
   text,
 } from '../../../checkpoint/shapes.ts'
 import type { BusyActor, MeasuredPeer, MethodMetrics } from '../../api/metrics.ts'
-import type { IndexNotice } from '../../api/status.ts'
+import type { IndexNotice, WarningDetail } from '../../api/status.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 
 const name = text(1024)
@@ -53,6 +53,11 @@ const index = object<IndexNotice>({
   outdated: number,
   text: text(10_000),
 })
+const warning = object<WarningDetail>({
+  code: text<WarningDetail['code']>(), // A later release may have further codes.
+  text: text(10_000),
+  actors: list(object({ type: name, name }), 1000),
+})
 const metrics = object<Omit<MeasuredPeer, 'missing'>>({
   peer,
   sinceMs: number,
@@ -60,6 +65,7 @@ const metrics = object<Omit<MeasuredPeer, 'missing'>>({
   trend: list(object({ agoMs: number, calls: number, errors: number, sumMs: number }), 1000),
   actors: list(actor, 1000),
   warnings: list(text(10_000), 1000),
+  warningDetails: optional(list(warning, 1000)),
   indexes: optional(list(index, 10_000)),
   background: object({
     spentMs: object({

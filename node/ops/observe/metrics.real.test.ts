@@ -35,7 +35,7 @@ async function measuredMesh(): Promise<{
       runtime,
       refOf: (of) => ({ peerId: of, name: of }),
       disk: async () => NO_DISK,
-      warnings: { texts: [`${name} is warned`] },
+      warnings: { shared: { warnings: [`${name} is warned`] } },
     })
     if (name === 'a') own.keep()
     metrics.set(name, own)

@@ -20,7 +20,7 @@ export interface MetricsCollectorInit {
   readonly refOf: (peer: PeerId) => PeerRef
   /** Undefined for an attached process. */
   readonly disk: (() => Promise<DiskMetrics>) | undefined
-  readonly warnings: Pick<Warnings, 'texts'>
+  readonly warnings: Pick<Warnings, 'shared'>
 }
 
 /** When nobody has asked for this long, measuring ends. */
@@ -98,7 +98,7 @@ export class MetricsCollector {
       methods: table.metrics(running),
       trend: table.trend(this.#askedAt),
       actors: busiest(actors),
-      warnings: warnings.texts,
+      ...warnings.shared,
       ...indexNotices(runtime.queries.replicas.statuses, refOf(mesh.self)),
       ...this.#vitals.read(),
       background: mesh.background.metrics,

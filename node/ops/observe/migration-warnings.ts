@@ -2,6 +2,7 @@
 // stop. If a few do, they wait for a repair. Either way a type gets one sentence, however many actors it has.
 
 import { versionAt } from '../../../mesh/capabilities.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import {
   liveHostsOf,
   type MigrationStatus,
@@ -30,7 +31,8 @@ function unfitStates({ type, version, failed, failsBroadly, unfit }: MigrationSt
   const first = unfit[0] ? ` ${unfit[0].actor}: ${unfit[0].why}` : ''
   const what = `${count(failed, 'state')} of ${type} cannot be brought to version ${version}`
   const text = `${what}${failsBroadly ? ', so the release seems broken' : ''}. "${commandLine('mesh actors migrate', [type])}" has the list.${first}`
-  return [failing(failsBroadly, `states ${type}`, text, `states of ${type}`)]
+  const actors = unfit.slice(0, 1).map(({ actor }) => actor as ActorKey)
+  return [{ ...failing(failsBroadly, `states ${type}`, text, `states of ${type}`), actors }]
 }
 
 function missingOlderClass(

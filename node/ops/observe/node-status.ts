@@ -126,7 +126,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     ...(migrations.length > 0 && { migrations }),
     ...indexNotices(runtime.queries.replicas.statuses, { peerId: driver.self, name }),
     ...(driver.retained.status && { retained: driver.retained.status }),
-    warnings: warnings.full,
+    ...warnings.full,
     uptimeMs: Math.round(driver.now - startedAt),
     memory: { rss, heapUsed },
     messages: driver.messages,

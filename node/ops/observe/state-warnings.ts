@@ -13,6 +13,7 @@ export function ofHeavyStates({ heavyActors }: Pick<Runtime['host'], 'heavyActor
       key: `heavy ${actor}`,
       code: 'STATE_FILLS',
       text: `${actor} has more than half of what one actor may have: ${textOfBound(bound)}. Beyond that, calls that make it grow fail with STATE_FULL. ${STATE_ADVICE}`,
+      actors: [actor],
       over: `${actor} has become smaller, or has gone to sleep`,
       afterMs: 0,
     }))

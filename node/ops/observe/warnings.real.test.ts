@@ -77,16 +77,20 @@ test('a method that hangs is told once, with its actor, who waits and what to do
   call(peer, 'Ship', 'x', 'send', 60_000)
   for (let calls = 0; calls < 3; calls++) call(peer, 'Ship', 'x', 'send', 1)
   await peer.pass(4)
-  expect(peer.warnings.full).toEqual([])
+  expect(peer.warnings.full).toEqual({ warnings: [] })
   await peer.pass(10)
   expect(peer.told).toEqual([
     expect.stringMatching(
       /^LONG_CALL Ship\.send has been running on Ship\/x for [78] s, and 3 calls wait for it\. If it hangs, "mesh actors restart --force Ship\/x"/,
     ),
   ])
-  expect(peer.warnings.full).toEqual([expect.stringContaining('on Ship/x for 14 s')])
+  const text = expect.stringContaining('on Ship/x for 14 s')
+  expect(peer.warnings.full).toEqual({
+    warnings: [text],
+    warningDetails: [{ code: 'LONG_CALL', text, actors: [{ type: 'Ship', name: 'x' }] }],
+  })
   await peer.pass(50)
-  expect(peer.warnings.full).toEqual([])
+  expect(peer.warnings.full).toEqual({ warnings: [] })
   await peer.pass(10)
   expect(peer.told.slice(1)).toEqual([
     'LONG_CALL resolved: no call of Ship.send is running unusually long on this peer',
@@ -213,7 +217,7 @@ test('an actor that does not get ready is told, with what others may not hear ap
       /^NOT_READY Slow\/x has not been ready for \d s, and 1 call waits for it: its constructor or onActivate/,
     ),
   ])
-  expect(peer.warnings.texts).toEqual([expect.stringMatching(/1 call waits for it$/)])
+  expect(peer.warnings.shared.warnings).toEqual([expect.stringMatching(/1 call waits for it$/)])
   await peer.pass(30)
   expect(peer.told).toHaveLength(2)
 })

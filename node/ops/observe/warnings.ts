@@ -7,7 +7,13 @@ import type { LoopBlock } from '../../scheduling/blocked-loop.ts'
 import { LoopBlockWarnings } from './blocks.ts'
 import { CallWarnings, runsOf } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'
-import { inFull, LastingWarnings, type Warning } from './lasting-warnings.ts'
+import {
+  inFull,
+  LastingWarnings,
+  type Warning,
+  type WarningFields,
+  warningFields,
+} from './lasting-warnings.ts'
 import { ofHeavyStates } from './state-warnings.ts'
 
 export interface WarningsInit {
@@ -45,12 +51,12 @@ export class Warnings {
   }
 
   /** The current warnings without their causes, which must not leave this peer. */
-  get texts(): readonly string[] {
-    return this.#present.map(({ text }) => text)
+  get shared(): WarningFields {
+    return warningFields(this.#present, ({ text }) => text)
   }
   /** The current warnings with their causes. */
-  get full(): readonly string[] {
-    return this.#present.map(inFull)
+  get full(): WarningFields {
+    return warningFields(this.#present, inFull)
   }
 
   get #present(): readonly Warning[] {
