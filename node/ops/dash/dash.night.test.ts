@@ -140,6 +140,8 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
 
   const see = (text: string) => page.getByText(text).first().waitFor()
   const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
+  /** `unroute` would pass on a request whose handler is still running, and that handler's `fulfill` would then throw. */
+  const endRoutes = () => page.unrouteAll({ behavior: 'wait' })
 
   test('it shows the newest moment of the archive', PATIENCE, async () => {
     const archive = page.locator('section', { hasText: 'Newest restore point' }).last()
@@ -241,7 +243,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await open('Actors')
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('It answers, but a call is quarantined')
-    await page.unroute('**/v1/explain*')
+    await endRoutes()
     expect(wrong).toEqual([])
   })
 
@@ -270,7 +272,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       await page.waitForFunction('document.documentElement.scrollWidth <= 391')
       await row.getByRole('button', { name: 'Retry all' }).click()
       await page.getByRole('button', { name: 'Yes' }).click()
-      await see('--like 13') // All have failed again.
+      await see('with the ID 13 lists') // All have failed again.
       await row.getByText('12', { exact: true }).waitFor()
       await row.getByRole('button', { name: 'Drop all' }).click()
       await page.getByRole('button', { name: 'Yes' }).click()
@@ -342,7 +344,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.getByLabel('Type').selectOption('Note')
     await page.getByLabel('Index', { exact: true }).selectOption('byText')
     await see('has read 40 %. It has 1,234 rows so far.')
-    await page.unroute('**/v1/index/status')
+    await endRoutes()
     await page.getByLabel('Order').selectOption('descending')
     await page.getByLabel('Key begins with').fill('"<b>, too"')
     const cells = async () => (await page.locator('.actors :is(th, td)').allTextContents()).join('|')
@@ -367,7 +369,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     expect(await page.getByLabel('Migration of Note').getAttribute('value')).toBe('0.4')
     await see('7 states converted, 3 failed.')
     await see('Note.indexes.byText on paris')
-    for (const route of ['status', 'metrics']) await page.unroute(`**/v1/${route}`)
+    await endRoutes()
     await page.locator('.verdict.bad').waitFor({ state: 'detached' })
     expect(wrong).toEqual([])
   })
@@ -409,11 +411,12 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       { shard: 'Note shard 7', count: 40, outcome: 'recovered', detail: 'elsewhere' },
     ]
     const json = [
-      { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'silent', shards, more: 300 },
+      { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'its peer is dead', shards, more: 300 },
     ]
     await page.route('**/v1/reports', (route) => route.fulfill({ json }))
     await open('Reports')
     await see('berlin was lost, and is back')
+    await see('The peer had stopped answering.')
     await page.getByText('1 actor lost').click()
     await see('no <b>copy</b> was left; now deleted')
     await page.getByText('41 actors recovered').click()

@@ -14,7 +14,6 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { commandLine } from '../../api/command-line.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { outlastBalancers } from '../../net/http/idle-connections.ts'
@@ -102,7 +101,7 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
   const token = randomBytes(24).toString('base64url')
   const node = new ControlSocket(dataDir, {
     what: `the node in ${dataDir}`,
-    notRunning: `no node is running in ${dataDir}. Start it with "${commandLine('mesh node', [], { '--data-dir': dataDir })}"`,
+    notRunning: `no node is running in ${dataDir}. Start it again with the command or service that ran it before, so that it has its classes and settings`,
   })
   const server = createServer(
     inTurns((request, response) => {
@@ -125,7 +124,12 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
     const [, given = '', ...rest] = (request.url ?? '').split('?')[0]!.split('/')
     if (!isSame(given, token))
       // [dash-needs-token]
-      return send(response, 403, 'text/plain', 'This address needs the token that "mesh dash" printed.\n')
+      return send(
+        response,
+        403,
+        'text/plain',
+        'This address is not valid, or no longer: each start makes a new token. Open the new address that "mesh dash" has printed, or that of node.dashboard.\n',
+      )
     const path = rest.join('/')
     if (!path.startsWith('v1/')) return sendFile(response, path)
     const route = `${request.method} /${path}`

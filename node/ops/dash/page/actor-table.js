@@ -1,15 +1,17 @@
 // Actors as the rows of a table. Those of one type have a column for each field of their states.
 
 import { useState } from 'preact/hooks'
+import { ask } from './ask.js'
 import { actorLink, badge, html } from './html.js'
-import { ask, liveReplicas, useQuery } from './mesh.js'
-import { plural, withLocalTimes } from './words.js'
+import { useQuery } from './mesh.js'
+import { liveReplicas } from './standing.js'
+import { plural } from './words.js'
 
 const NO_STATE = { gone: 'It has no state.', 'too large': 'This state is too large for a table.' }
 
 export const keyOf = ({ type, name }) => `${type}/${name}`
 
-export const toneOf = (status) => ({ running: 'good', waiting: 'warn', busy: 'active' })[status] ?? 'soft'
+export const toneOf = (status) => ({ running: 'good', waiting: 'bad', busy: 'active' })[status] ?? 'soft'
 
 /** A dot for each wanted replica. Surplus ones, after a move, are not shown. */
 function copiesOf(mesh, actor) {
@@ -24,7 +26,7 @@ function copiesOf(mesh, actor) {
 const cell = (text, kind) =>
   text === null || text === undefined
     ? html`<td class="soft">–</td>`
-    : html`<td class=${kind} title=${text}>${withLocalTimes(text)}</td>`
+    : html`<td class=${kind} title=${text}>${text}</td>`
 
 /** `type`: that of all these actors, if they were chosen by it. `keys`: the columns of the index that has found them. */
 export function ActorTable({ mesh, type, actors, keys = [] }) {

@@ -2,17 +2,18 @@
 
 import { useEffect, useState } from 'preact/hooks'
 import { toneOf } from './actor-table.js'
+import { viewAddress } from './address.js'
+import { ask } from './ask.js'
 import { Confirm } from './confirm.js'
 import { DeadLetters, useLetters } from './dead-letters.js'
-import { History } from './history.js'
+import { History, RECORDS } from './history.js'
 import { badge, html } from './html.js'
-import { ask, useAnswer, useWatch } from './mesh.js'
+import { useAnswer, useWatch } from './mesh.js'
+import { standingOf } from './standing.js'
 import { Traffic } from './traffic.js'
 import { Tree } from './tree.js'
-import { withLocalTimes } from './words.js'
 import { Workflows } from './workflows.js'
 
-const RECORDS = 20
 /** The bar of a shorter transfer would only flicker. */
 const SHOWN_TRANSFER_MS = 1000
 
@@ -32,10 +33,12 @@ export function Actor({ mesh, type, name }) {
     if (isLive && !state.error && !history.error) explain()
     else look()
   }, [mesh.actors])
-  const title = html`<h1><a href=${`#/actors/${encodeURIComponent(type)}`}>${type}</a>/${name}</h1>`
+  const title = html`<h1><a href=${viewAddress('actors', { type })}>${type}</a>/${name}</h1>`
   if (['NOT_FOUND', 'BAD_INPUT'].includes(explained.error?.code))
     return html`${title}<section class="empty">There is no such actor.</section>`
-  const { status, traffic, workflows } = explained.value ?? {}
+  const { status: registered, traffic, workflows } = explained.value ?? {}
+  const status = registered && standingOf(mesh, registered)
+  const isWaiting = status?.status === 'waiting'
   const { state: value, record, notes = [], taskQueue = [] } = state.value ?? {}
   const restart = () =>
     setAsked({
@@ -43,7 +46,8 @@ export function Actor({ mesh, type, name }) {
       act: () => ask('restart', { type, name, force: true }),
     })
   return html`<div class="row">${title} ${status && badge(toneOf(status.status), status.status)}</div>
-    ${explained.value && html`<${Explained} ...${explained.value} hasLetters=${letters[0].length > 0} restart=${restart} />`}
+    ${explained.error && !mesh.error && html`<section class="bad" role="alert">${explained.error.message}</section>`}
+    ${explained.value && html`<${Explained} ...${explained.value} isOld=${mesh.error !== undefined} isWaiting=${isWaiting} hasLetters=${letters[0].length > 0} restart=${restart} />`}
     <${DeadLetters} letters=${letters} />
     ${traffic && html`<${Traffic} ...${traffic} />`}
     <${Workflows} workflows=${workflows} />
@@ -53,7 +57,7 @@ export function Actor({ mesh, type, name }) {
           <div class="row">
             <h2 class="grow">State</h2>
             <span class="soft">${record && `record ${record}`}</span>
-            ${isLive && notes.length === 0 && badge('good', 'live')}
+            ${isLive && !mesh.error && !isWaiting && notes.length === 0 && badge('good', 'live')}
           </div>
           ${state.error && html`<p class="bad" role="alert">${state.error.message}</p>`}
           ${value && html`<${Tree} value=${value} />`}
@@ -63,7 +67,7 @@ export function Actor({ mesh, type, name }) {
           taskQueue.length > 0 &&
           html`<section>
             <h2>Alarms and sends</h2>
-            <ul class="lines">${taskQueue.map((text) => html`<li>${withLocalTimes(text)}</li>`)}</ul>
+            <ul class="lines">${taskQueue.map((text) => html`<li>${text}</li>`)}</ul>
           </section>`
         }
         <${CallForm} type=${type} name=${name} setAsked=${setAsked} done=${look} />
@@ -73,7 +77,9 @@ export function Actor({ mesh, type, name }) {
     <${Confirm} question=${asked} close=${() => setAsked(undefined)} done=${look} />`
 }
 
-function verdictOf({ answers, status, calls, transfer, workflows = [], hasLetters }) {
+function verdictOf({ answers, status, calls, transfer, workflows = [], hasLetters, isOld, isWaiting }) {
+  if (isOld) return ['soft', 'This is the last known state']
+  if (isWaiting) return ['bad', 'It does not answer now']
   if (answers && status.cause) return ['warn', 'It answers, but a call is quarantined']
   if (answers && workflows.some(({ error }) => error))
     return ['warn', 'It answers, but a workflow has failed']

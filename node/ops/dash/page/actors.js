@@ -1,11 +1,12 @@
 // The actors, one page at a time, with a search by the beginning of their names, or by an index.
 
-import { useState } from 'preact/hooks'
 import { ActorTable, keyOf } from './actor-table.js'
-import { html } from './html.js'
+import { ask } from './ask.js'
+import { html, Pager } from './html.js'
 import { findRows, IndexProgress } from './index-rows.js'
-import { actorsIn, ask, isOfApp, useQuery } from './mesh.js'
+import { actorsIn, isOfApp, useQuery } from './mesh.js'
 import { workingActors } from './overview.js'
+import { standingOf } from './standing.js'
 import { plural } from './words.js'
 
 const PAGE = 50
@@ -15,24 +16,30 @@ async function find({ type, prefix, after }, groups) {
   if (type !== undefined || prefix === '') return ask('actors', { type, prefix, after, limit: PAGE })
   const page = { actors: [], unreadable: [] }
   for (const start of [...new Set(groups.map((group) => `${group.type}/`))].sort()) {
-    if (start < after && !after.startsWith(start)) continue
+    const hasBegun = after?.startsWith(start)
+    if (start < after && !hasBegun) continue
     const { actors, unreadable = [] } = await ask('actors', {
       type: start.slice(0, -1),
       prefix,
-      after,
+      after: hasBegun ? after : undefined,
       limit: PAGE + 1,
     })
     page.actors.push(...actors)
     page.unreadable.push(...unreadable)
     if (page.actors.length > PAGE) break
   }
-  return { ...page, ...pageOf(page.actors, { prefix, after }) }
+  return { ...page, ...firstPageOf(page.actors) }
 }
 
-/** The type with the most actors. */
-function largestType(groups) {
-  const types = [...Map.groupBy(groups, ({ type }) => type)]
-  return types.sort(([, a], [, b]) => actorsIn(b) - actorsIn(a))[0]?.[0] ?? ''
+const firstPageOf = (actors) => ({
+  actors: actors.slice(0, PAGE),
+  next: actors.length > PAGE ? keyOf(actors[PAGE - 1]) : undefined,
+})
+
+/** Of several types none is preselected, because a search would then miss the actors of the others. */
+function onlyType(groups) {
+  const [first = '', second] = new Set(groups.map(({ type }) => type))
+  return second === undefined ? first : ''
 }
 
 function pageOf(actors, { type, prefix, after = '' }) {
@@ -41,34 +48,23 @@ function pageOf(actors, { type, prefix, after = '' }) {
       (actor) => actor.type === (type ?? actor.type) && actor.name.startsWith(prefix) && keyOf(actor) > after,
     )
     .sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1))
-  return { actors: found.slice(0, PAGE), next: found.length > PAGE ? keyOf(found[PAGE - 1]) : undefined }
+  return firstPageOf(found)
 }
 
-export function Actors({ mesh, type: first }) {
-  const [ofApp, unusualActors] = [mesh.groups.filter(isOfApp), mesh.actors.filter(isOfApp)]
-  // `starts`: where each page after the first began, up to the one that is shown.
-  const [search, setSearch] = useState({
-    type: first ?? largestType(ofApp),
-    prefix: '',
-    status: '',
-    index: '',
-    order: '',
-    starts: [],
-  })
-  const { type, prefix, status, index, order, starts } = search
+export function Actors({ mesh, search, setSearch }) {
+  const ofApp = mesh.groups.filter(isOfApp)
+  const unusualActors = mesh.actors.filter(isOfApp)
+  const { type = onlyType(ofApp), prefix = '', status = '', index = '', order = '', after } = search
   const change = (field, reset) => (event) =>
-    setSearch({ ...search, ...reset, [field]: event.target.value, starts: [] })
-  const chooseType = (event) => {
-    history.replaceState(null, '', `#/actors/${encodeURIComponent(event.target.value)}`) // for the way back from an actor
-    change('type', { index: '' })(event)
-  }
-  const turnTo = (starts) => () => setSearch({ ...search, starts })
-  // People paste whole names, such as Cart/ada.
-  const typed = !index && ofApp.find((group) => prefix.startsWith(`${group.type}/`))?.type
+    setSearch({ ...search, ...reset, [field]: event.target.value, after: [] })
+  // People paste whole names, such as Cart/ada. But that may also be the name of an actor of another type.
+  const typed =
+    !index &&
+    ofApp.find((group) => group.type === (type || group.type) && prefix.startsWith(`${group.type}/`))?.type
   const query = {
     type: typed || type || undefined,
     prefix: typed ? prefix.slice(typed.length + 1) : prefix,
-    after: starts.at(-1),
+    after: after.at(-1),
     ...(index && { index, reverse: order === 'descending' }),
   }
   // The few with an unusual status are not searched for among millions: the registry and the metrics name them.
@@ -86,12 +82,12 @@ export function Actors({ mesh, type: first }) {
   const having = (all) => all.filter((each) => each.status === status)
   const page = status === '' ? listed : { ...pageOf(having([...unusualActors, ...busy]), query), query }
   const { next, unreadable = [], error, status: indexStatus } = page.isOld ? {} : page
-  const actors = page.actors?.map((actor) => ({ ...actor, status: statusOf(actor) }))
+  const actors = page.actors?.map((actor) => standingOf(mesh, { ...actor, status: statusOf(actor) }))
   const groups = (status === '' ? ofApp : having([...ofApp, ...busy])).filter(
     (group) => type === '' || group.type === type,
   )
   const options = (field, all) =>
-    [...new Set([search, ...all].map((each) => each[field]))]
+    [...new Set([{ type, status, index }, ...all].map((each) => each[field]))]
       .filter(Boolean)
       .sort()
       .map((each) => html`<option key=${each}>${each}</option>`)
@@ -100,16 +96,19 @@ export function Actors({ mesh, type: first }) {
     .flatMap((member) => member.indexes ?? [])
     .flatMap((each) => (each.type === type ? { index: each.name } : []))
   const isPartial = status !== '' && groups.some(({ count, shard }) => shard && count > 0)
+  const widen =
+    search.type &&
+    html`<button class="link" onClick=${() => setSearch({ ...search, type: '', after: [] })}>Search all types</button>`
   return html`<h1>${plural(actorsIn(groups), 'actor')}</h1>
     <div class="row">
       <input class="grow" type="search" aria-label=${index ? 'Key begins with' : 'Name begins with'} value=${prefix}
         placeholder=${index ? 'The first parts of a key, such as: ada, 7' : 'Search by the beginning of a name'} onInput=${change('prefix')} />
-      <select aria-label="Type" value=${type} onChange=${chooseType}>
+      <select aria-label="Type" value=${type} onChange=${change('type', { index: undefined })}>
         <option value="">any type</option>
         ${options('type', ofApp)}
       </select>
       <select aria-label="Index" hidden=${!index && indexes.length === 0} value=${index}
-        onChange=${change('index', { prefix: '', status: '' })}>
+        onChange=${change('index', { type, prefix: undefined, status: undefined })}>
         <option value="">by name</option>
         ${options('index', indexes)}
       </select>
@@ -127,11 +126,8 @@ export function Actors({ mesh, type: first }) {
     ${isPartial && html`<p class="soft">Whole shards have this status. Choose their type and any status to see their actors.</p>`}
     <section>
       ${actors?.length > 0 && html`<${ActorTable} key=${page.query.type} type=${page.query.type} mesh=${mesh} actors=${actors} keys=${page.columns} />`}
-      ${actors?.length === 0 && html`<p class="empty">${page.query.index ? 'No key begins with these whole parts.' : 'No actor was found.'}</p>`}
+      ${actors?.length === 0 && html`<p class="empty">${page.query.index ? 'No key begins with these whole parts.' : html`No actor was found. ${widen}`}</p>`}
       ${indexStatus && html`<${IndexProgress} ...${indexStatus} />`}
-      <div class="row end">
-        ${starts.length > 0 && html`<button onClick=${turnTo(starts.slice(0, -1))}>Previous page</button>`}
-        ${next && html`<button onClick=${turnTo([...starts, next])}>Next page</button>`}
-      </div>
+      <${Pager} ...${{ search, setSearch, next }} />
     </section>`
 }

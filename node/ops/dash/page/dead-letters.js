@@ -1,9 +1,10 @@
 // Sends, alarms and workflows that have failed for good, of the mesh or of one actor, grouped by their causes.
 
 import { useEffect, useState } from 'preact/hooks'
+import { ask } from './ask.js'
 import { Confirm } from './confirm.js'
 import { actorLink, badge, html } from './html.js'
-import { ask, useAnswer } from './mesh.js'
+import { useAnswer } from './mesh.js'
 import { plural, time } from './words.js'
 
 const GROUPS = 5

@@ -1,11 +1,14 @@
 // The records of one actor, newest first. Each opens to show what it has changed.
 
 import { useEffect, useState } from 'preact/hooks'
+import { ask } from './ask.js'
 import { html } from './html.js'
-import { ask, machineName } from './mesh.js'
+import { machineName } from './mesh.js'
 import { differences } from './tree.js'
-import { time } from './words.js'
+import { sentence, time } from './words.js'
 
+/** In one answer. */
+export const RECORDS = 20
 const MOST_CHANGES = 50
 const MOST_LETTERS = 300
 
@@ -21,10 +24,30 @@ const WORDS = {
   restore: (origin) => ({ import: 'imported', backup: 'restored' })[origin] ?? `restored to ${origin}`,
 }
 
-export function History({ mesh, history: { value, error }, ...actor }) {
-  // The list stands still while a row is open.
+/** Whether an answer has the oldest record that is kept. */
+const isEnd = ({ records, missing }) =>
+  records.length === 0 || records.at(-1).record === 1 || missing.some(({ from }) => from === 1)
+
+export function History({ mesh, history: newest, ...actor }) {
   const [open, setOpen] = useState(undefined)
-  const records = open?.records ?? value?.records ?? []
+  // The list stands still while a row is open, and once older records were added to it.
+  const [longer, setLonger] = useState(undefined)
+  const { value, error } = longer ?? open?.history ?? newest
+  const { records = [], unreadable = [] } = value ?? {}
+  const addOlder = () =>
+    ask('history', {
+      type: actor.type,
+      name: actor.name,
+      limit: RECORDS,
+      before: records.at(-1).record,
+    }).then(
+      (older) => setLonger({ value: { ...older, records: [...records, ...older.records] } }),
+      (error) => setLonger({ value, error }),
+    )
+  const resume = () => {
+    setOpen(undefined)
+    setLonger(undefined)
+  }
   const row = (entry) => {
     const { record, kind, method, caller, at } = entry
     const isNeeded = entry === records.at(-1) || records.some(({ foldedInto }) => foldedInto === record)
@@ -32,18 +55,21 @@ export function History({ mesh, history: { value, error }, ...actor }) {
     if (!what) return null
     const isOpen = open?.record === record
     return html`<li key=${record}>
-      <button class="record" aria-expanded=${isOpen} onClick=${() => setOpen(isOpen ? undefined : { record, records })}>
+      <button class="record" aria-expanded=${isOpen} onClick=${() => setOpen(isOpen ? undefined : { record, history: { value } })}>
         <span class="soft">${record}</span>
         <span class="grow"><strong>${what}</strong> <span class="soft">${caller && `from ${machineName(mesh, caller) ?? caller}`}</span></span>
         <span class="soft">${time(at)}</span>
       </button>
-      ${isOpen && html`<${Changes} ...${{ ...actor, ...entry, records }} close=${() => setOpen(undefined)} />`}
+      ${isOpen && html`<${Changes} ...${{ ...actor, ...entry, records }} close=${resume} />`}
     </li>`
   }
   return html`<section>
-    <div class="row spread"><h2>History</h2>${open && html`<span class="soft">paused</span>`}</div>
+    <div class="row spread"><h2>History</h2>${(open || longer) && html`<span class="soft">paused · <button class="link" onClick=${resume}>Show the newest</button></span>`}</div>
     ${error && html`<p class="bad" role="alert">${error.message}</p>`}
     <ul class="lines">${records.map(row)}</ul>
+    ${unreadable.map((why) => html`<p class="warn">${sentence(why)}</p>`)}
+    ${value && !isEnd(value) && html`<div><button onClick=${addOlder}>Show older records</button></div>`}
+    ${value && isEnd(value) && records.at(-1)?.record > 1 && unreadable.length === 0 && html`<p class="soft">Older records are not kept any more.</p>`}
   </section>`
 }
 

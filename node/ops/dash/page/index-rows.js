@@ -1,7 +1,7 @@
 // The actors in the order of one index, or its progress while it is not ready.
 
+import { ask } from './ask.js'
 import { html } from './html.js'
-import { ask } from './mesh.js'
 import { plural, sentence } from './words.js'
 
 export async function findRows({ type, index, prefix, ...page }) {

@@ -1,6 +1,8 @@
 // The mesh as the page knows it: asked every second.
 
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks'
+import { ask } from './ask.js'
+import { standings } from './standing.js'
 
 const EVERY_MS = 1000
 /** These are larger, and change less. */
@@ -12,55 +14,46 @@ const KEPT = 600
 const STEP = 5
 /** Polling takes at most this share of the time, because a large state costs its peer much. */
 const READING_SHARE = 0.1
-
-/** Resolves with the answer of the node. Rejects with its error, whose `code` and `message` say what to do. */
-export async function ask(path, body) {
-  const response = await fetch(`v1/${path}`, {
-    method: body === undefined ? 'GET' : 'POST',
-    ...(body !== undefined && { body: JSON.stringify(body) }),
-  }).catch(() => {
-    throw new Error('The page has lost its connection: "mesh dash" or the node has stopped.')
-  })
-  const answer = await response.json()
-  if (response.ok) return answer
-  throw Object.assign(new Error(answer.error.message), answer.error)
+/** Without an answer for so long, the page is out of date. The metrics alone take two seconds while another peer is silent. */
+const LATE_MS = 4000
+const LATE = {
+  code: 'NO_ANSWER',
+  message: 'The peer that serves it does not answer. That process may be frozen or overloaded.',
 }
 
-/** What the mesh says now, with the metrics of the last minutes. */
+const poll = (path) => ask(path, undefined, null)
+
+/** What the mesh says now, with the metrics of the last minutes. With an `error`, it is what the mesh said at `heardAt`. */
 export function useMesh() {
-  const [mesh, setMesh] = useState({
-    samples: [],
-    trends: new Map(),
-    groups: [],
-    actors: [],
-    members: [],
-    reports: [],
-    metrics: [],
-  })
+  const [mesh, setMesh] = useState({ samples: [], trends: new Map() })
   useEffect(() => {
     let round = 0
     let isOver = false
+    const fail = (error) => {
+      round = 0 // The next answer renews everything.
+      if (!isOver) setMesh((before) => ({ ...before, error }))
+    }
     const look = async () => {
+      const late = setTimeout(fail, LATE_MS, LATE)
       try {
-        const isLong = round++ % ACTORS_EVERY === 0
-        const [status, metrics] = await Promise.all([ask('status'), ask('metrics')])
-        const [groups, members, reports] = isLong
-          ? await Promise.all([ask('groups'), ask('members'), ask('reports')])
-          : []
-        const sample = { at: Date.now() / 1000, metrics }
+        const [status, metrics] = await Promise.all(['status', 'metrics'].map(poll))
+        const [groups, members, reports] =
+          round++ % ACTORS_EVERY === 0 ? await Promise.all(['groups', 'members', 'reports'].map(poll)) : []
+        const heardAt = Date.now()
         if (isOver) return
-        setMesh((before) => ({
+        setMesh(({ error: _, ...before }) => ({
+          ...before,
+          ...(groups && { ...standings(status, members, groups), reports }),
           status,
           metrics,
-          groups: groups ?? before.groups,
-          actors: groups?.filter(({ name }) => name !== undefined) ?? before.actors,
-          members: members ?? before.members,
-          reports: reports ?? before.reports,
-          samples: [...before.samples, sample].slice(-1 - WINDOW),
-          trends: withTrends(before.trends, metrics, sample.at),
+          heardAt,
+          samples: [...before.samples, { at: heardAt / 1000, metrics }].slice(-1 - WINDOW),
+          trends: withTrends(before.trends, metrics, heardAt / 1000),
         }))
       } catch (error) {
-        if (!isOver) setMesh((before) => ({ ...before, error }))
+        fail(error)
+      } finally {
+        clearTimeout(late)
       }
       if (!isOver) timer = setTimeout(look, EVERY_MS)
     }
@@ -133,7 +126,7 @@ export function useWatch({ type, name }, changed) {
       const response = await fetch('v1/watch', { method: 'POST', body, signal: over.signal })
       const lines = response.body.pipeThrough(new TextDecoderStream()).getReader()
       for (let read = await lines.read(); !read.done; read = await lines.read()) {
-        setLive(!read.value.includes('error'))
+        setLive(response.ok && !read.value.includes('error'))
         changed()
       }
     }
@@ -151,9 +144,6 @@ export function useWatch({ type, name }, changed) {
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** The type has more actors than `mesh.actors` names. */
-export const hasUnnamed = ({ groups }, type) => groups.some((group) => group.type === type && group.shard)
-
 /** How many actors these groups, or lines of a report, stand for. */
 export const actorsIn = (groups) => groups.reduce((sum, { count = 1 }) => sum + count, 0)
 
@@ -166,7 +156,7 @@ function methodsOf(metrics) {
   for (const { methods: own = [] } of metrics)
     for (const { type, method, calls, errors, lastError, running, times } of own) {
       const name = `${type}.${method}`
-      const sum = methods.get(name) ?? { name, calls: 0, failed: 0, codes: {}, running: 0, ms: 0 }
+      const sum = methods.get(name) ?? { name, type, calls: 0, failed: 0, codes: {}, running: 0, ms: 0 }
       if (lastError?.at > (sum.lastError?.at ?? 0)) sum.lastError = { ...lastError, type }
       sum.calls += calls
       sum.running += running
@@ -199,6 +189,7 @@ export function recentMethods({ samples, metrics }) {
     const calls = Math.max(0, now.calls - before.calls)
     return {
       name: now.name,
+      type: now.type,
       lastError: now.lastError,
       calls,
       perSecond: calls / seconds,
@@ -210,10 +201,16 @@ export function recentMethods({ samples, metrics }) {
   return { methods, since: first ? 'in the last half minute' : 'since the peers started' }
 }
 
-/** The warnings of all peers: a stuck actor is known to its host only. */
-export const warningsOf = ({ status, metrics }) => [
-  ...new Set([...status.warnings, ...metrics.flatMap(({ warnings = [] }) => warnings)]),
-]
+/** The warnings of all peers, as `{ text, code, actors }`: a stuck actor is known to its host only. A peer of 0.6 has only texts. */
+export function warningsOf({ status, metrics }) {
+  const all = [status, ...metrics.filter(({ peer }) => peer.peerId !== status.peerId)].flatMap(
+    ({ warnings = [], warningDetails }) => warningDetails ?? warnings.map((text) => ({ text, actors: [] })),
+  )
+  return Array.from(
+    Map.groupBy(all, ({ text }) => text).values(),
+    (alike) => alike.find(({ code }) => code) ?? alike[0],
+  )
+}
 
 /** The totals of each peer over time. What a peer has forgotten in a crash stays on the page. */
 function withTrends(before, metrics, now) {
@@ -255,12 +252,6 @@ export function ratesOf({ trends, samples }) {
     ms: perSecond('sumMs').map((sum, n) => (calls[n] > 0 ? sum / calls[n] : null)),
   }
 }
-
-/** The live replicas. */
-export const liveReplicas = ({ members }, { replicas }) =>
-  replicas.filter(({ peerId }) => members.some((member) => member.peerId === peerId && isThere(member)))
-
-export const isThere = ({ liveness }) => liveness !== 'dead' && liveness !== 'left'
 
 /** The name of the machine of a peer or a boot. The ID of an attached process is `<machine>.<nonce>`. */
 export const machineName = ({ members }, id) =>

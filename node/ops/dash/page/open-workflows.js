@@ -1,8 +1,9 @@
 // The open workflows of all actors: their numbers by method, and a page of them, the oldest first.
 
-import { useEffect, useRef, useState } from 'preact/hooks'
-import { actorLink, badge, html } from './html.js'
-import { ask, useAnswer } from './mesh.js'
+import { useEffect, useRef } from 'preact/hooks'
+import { ask } from './ask.js'
+import { actorLink, badge, html, Pager } from './html.js'
+import { useAnswer } from './mesh.js'
 import { duration, plural } from './words.js'
 import { DUE } from './workflows.js'
 
@@ -10,18 +11,15 @@ const PAGE = 25
 
 const age = (at) => duration(Math.max(0, Date.now() - at))
 
-export function OpenWorkflows({ mesh }) {
-  // `starts`: where each page after the first began, up to the one that is shown.
-  const [search, setSearch] = useState({ starts: [] })
-  const { type, method, starts } = search
+export function OpenWorkflows({ mesh, search, setSearch }) {
+  const { type, method, after } = search
   const query = useRef(null)
-  query.current = { type, method, after: starts.at(-1), limit: PAGE }
+  query.current = { type, method, after: after.at(-1), limit: PAGE }
   const [{ value, error }, look] = useAnswer(() => ask('workflows', query.current))
   useEffect(() => void (document.hidden || look()), [mesh.groups, search])
   if (error) return html`<section class="bad" role="alert">${error.message}</section>`
   if (value === undefined) return html`<p>Counting…</p>`
   const { counts, workflows, next, unreadable = [] } = value
-  const turnTo = (starts) => () => setSearch({ ...search, starts })
   const total = counts.reduce((sum, { open }) => sum + open, 0)
   return html`<h1>${plural(total, 'open workflow')}</h1>
     ${unreadable.map((why) => html`<p class="warn">Workflows may be missing: ${why}</p>`)}
@@ -35,7 +33,7 @@ export function OpenWorkflows({ mesh }) {
           <tbody>
             ${counts.map(
               (each) => html`<tr>
-              <td><button class="link" onClick=${() => setSearch({ type: each.type, method: each.method, starts: [] })}>${each.type}.${each.method}</button></td>
+              <td><button class="link" onClick=${() => setSearch({ type: each.type, method: each.method })}>${each.type}.${each.method}</button></td>
               <td class="number">${each.open.toLocaleString('en')}</td>
               <td class=${`number ${each.retrying > 0 ? 'warn' : 'soft'}`}>${each.retrying.toLocaleString('en')}</td>
               <td class="number">${age(each.oldestAt)}</td>
@@ -47,16 +45,13 @@ export function OpenWorkflows({ mesh }) {
       <section>
         <div class="row spread">
           <h2>${type ? `${type}.${method}` : 'All methods'}, the oldest first</h2>
-          ${type && html`<button class="link" onClick=${() => setSearch({ starts: [] })}>Show all methods</button>`}
+          ${type && html`<button class="link" onClick=${() => setSearch({})}>Show all methods</button>`}
         </div>
         <table>
           <thead><tr><th>Actor</th><th class="wide">Workflow</th><th>Waits for</th><th class="number">Open for</th></tr></thead>
           <tbody>${workflows.map(row)}</tbody>
         </table>
-        <div class="row end">
-          ${starts.length > 0 && html`<button onClick=${turnTo(starts.slice(0, -1))}>Previous page</button>`}
-          ${next && html`<button disabled=${next === starts.at(-1)} onClick=${turnTo([...starts, next])}>Next page</button>`}
-        </div>
+        <${Pager} ...${{ search, setSearch, next }} />
       </section>`
     }`
 }

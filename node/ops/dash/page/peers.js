@@ -1,7 +1,8 @@
 // Every machine, with its load, its disk and its processes.
 
 import { badge, facts, html } from './html.js'
-import { actorsIn, isOfApp, isThere } from './mesh.js'
+import { actorsIn, isOfApp } from './mesh.js'
+import { isThere } from './standing.js'
 import { bytes, duration, plural, sentence } from './words.js'
 
 const TONES = { alive: 'good', suspect: 'warn', busy: 'warn', dead: 'bad', left: 'soft' }

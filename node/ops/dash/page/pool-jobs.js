@@ -1,9 +1,10 @@
 // The jobs of pools, with their progress and their failed inputs.
 
 import { useEffect, useState } from 'preact/hooks'
+import { ask } from './ask.js'
 import { Confirm } from './confirm.js'
 import { actorLink, badge, html } from './html.js'
-import { ask, useAnswer } from './mesh.js'
+import { useAnswer } from './mesh.js'
 import { duration, plural, sentence } from './words.js'
 
 /** On the overview. */
@@ -119,6 +120,7 @@ function Failures({ name, failed }) {
 
 /** The message of the error begins with the worker, and names the input. */
 function failureLine({ index, worker, error }) {
-  const [type, name] = worker.split('/')
+  const [type] = worker.split('/')
+  const name = worker.slice(type.length + 1)
   return html`<li key=${index}><p>${error.name}: ${actorLink({ type, name })}${error.message.replace(worker, '')}</p></li>`
 }

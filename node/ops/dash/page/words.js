@@ -26,8 +26,6 @@ export const time = (at) => {
   return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString()
 }
 
-export const withLocalTimes = (text) => text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, time)
-
 export const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`
 
 export const plural = (count, one, many = `${one}s`) =>
