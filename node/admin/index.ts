@@ -107,7 +107,7 @@ export type {
   RestoreProgress,
   SendBetween,
 } from '../api/restoring.ts'
-export type { ActorStatus, CopyStatus, GroupStatus, IndexNotice, Risk } from '../api/status.ts'
+export type { ActorStatus, CopyStatus, GroupStatus, IndexNotice, Risk, WarningDetail } from '../api/status.ts'
 export type { FinalizeOutcome, UpgradeObstacle, UpgradeStatus } from '../api/upgrade.ts'
 export type {
   OpenWorkflow,
