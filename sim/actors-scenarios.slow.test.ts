@@ -91,8 +91,9 @@ test('stop-then-recreate-while-the-host-is-cut-off: the old host answers nothing
   await at.call(two, 'a', 'add', 'new')
   expect(seen.map(({ settled }) => settled)).toEqual([false, false])
   at.mesh.network.heal()
-  for (const answer of [await code(at.mesh.await(read)), await code(at.mesh.await(write))])
-    expect(['ACTOR_DIED', 'CALL_EXPIRED']).toContain(answer)
+  // The read asks again, at the new actor's host [read-survives-fencing].
+  expect(await at.mesh.await(read)).toMatchObject({ tokens: ['new'] })
+  expect(['ACTOR_DIED', 'CALL_EXPIRED']).toContain(await code(at.mesh.await(write)))
   expect(await at.tokens(one, 'a')).toEqual(['new'])
 })
 
