@@ -363,7 +363,7 @@ test.each([
 ])('without a node: mesh %s exits 3 and says how to start one', async (...argv) => {
   const { code, out, err } = await cli([...argv, '--data-dir', tempDir()])
   expect({ code, out }).toEqual({ code: 3, out: '' })
-  expect(err).toMatch(/^mesh: no node is running in .+: start one with "mesh node --data-dir .+\n$/)
+  expect(err).toMatch(/^mesh: no node is running in .+: start your app, or "mesh node --data-dir .+\n$/)
 })
 
 test.each([

@@ -66,7 +66,7 @@ export class ControlClient {
     this.#onSlow = onSlow
     this.#socket = new ControlSocket(dataDir, {
       what: `the node in ${dataDir}`,
-      notRunning: `no node is running in ${dataDir}: start one with "${commandLine('mesh node', [], { '--data-dir': dataDir })}", or name another with --data-dir. One that you have just started may still be loading its code`,
+      notRunning: `no node is running in ${dataDir}: start your app, or "${commandLine('mesh node', [], { '--data-dir': dataDir })}" with its --actors, or name another with --data-dir. One that you have just started may still be loading its code`,
       whyDeaf: async () =>
         (await isHeld?.(dataDir))
           ? `the node in ${dataDir} takes no commands at present: it is starting, waiting to join its mesh, or stopping, and its log says which. Nothing was done. To wait until it is up, run "${wait}"`
