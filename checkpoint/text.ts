@@ -2,7 +2,14 @@
 // It follows "decode" of the WHATWG Encoding standard: UTF-8, unless a byte order mark names UTF-16. Nothing is guessed, and
 // bytes that are no text throw NotText, because a replacement character would change a value without a word.
 
-import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding-lite.js'
+import { createRequire } from 'node:module'
+import type * as Encoding from '@exodus/bytes/encoding-lite.js'
+
+type Decoder = InstanceType<typeof Encoding.TextDecoder>
+
+const LIBRARY = '@exodus/bytes/encoding-lite.js'
+/** Loaded with the first text, because that takes 15 ms, and most commands read none. */
+let library: typeof Encoding | undefined
 
 /** The message has no subject, so that the caller can put the name of a file before it. */
 export class NotText extends Error {
@@ -20,12 +27,14 @@ const MARK_BYTES = 2
 const NEWLINE = 10
 
 /** `start`: the first bytes of the input. The decoder drops the mark. */
-export const decoderFor = (start: Uint8Array): InstanceType<typeof TextDecoder> =>
-  new TextDecoder(getBOMEncoding(start) ?? 'utf-8', { fatal: true })
+export function decoderFor(start: Uint8Array): Decoder {
+  library ??= createRequire(import.meta.resolve(LIBRARY))(LIBRARY) as typeof Encoding
+  return new library.TextDecoder(library.getBOMEncoding(start) ?? 'utf-8', { fatal: true })
+}
 
 /** Decodes a line at a time, so that its error can name the line. */
 class LineDecoder {
-  readonly #decoder: InstanceType<typeof TextDecoder>
+  readonly #decoder: Decoder
   #line = 1
 
   constructor(start: Uint8Array) {

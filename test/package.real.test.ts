@@ -200,6 +200,7 @@ test('a peer alone, with the gateway’s code, loads only the dependencies that 
   const { code, packages } = await loadedBy('alone.js')
   expect(code).toBe(0)
   expect(packages.filter((name) => manifestOf(installed).dependencies?.[name])).toEqual([
+    '@exodus/bytes', // reads mesh.secret
     '@libp2p/crypto',
     '@libp2p/interface',
     '@multiformats/multiaddr',

@@ -15,8 +15,6 @@ import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { WrongShape } from '../../../checkpoint/shapes.ts'
-import { textOf } from '../../../checkpoint/text.ts'
-import { isNotJson, readJson, UnfitJson } from '../../api/read-json.ts'
 import { shortened } from '../../api/shortened.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
 import {
@@ -73,7 +71,7 @@ export function readOrRefuse<Body>(read: (body: unknown) => Body, body: unknown)
 /** Its result is the body of the answer, or `{}` if it has none. A handler that begins the response itself must also end it. */
 export interface RouteHandler<Sent = unknown, Answer = unknown> {
   (body: unknown, response: ServerResponse): unknown
-  /** Parses the request in place of `readJson`, and lifts the limit on its size. Throws SyntaxError. */
+  /** Parses the request in place of `JSON.parse`, and lifts the limit on its size. Throws SyntaxError. */
   readonly parse?: (json: Buffer) => unknown
   /** Never set. A client takes its types from here. */
   readonly types?: { readonly sent: Sent; readonly answer: Answer }
@@ -281,9 +279,8 @@ async function readBody(request: IncomingMessage, { parse }: RouteHandler): Prom
   if (size === 0) return undefined
   try {
     const json = Buffer.concat(chunks)
-    return parse ? parse(json) : readJson(textOf(json))
-  } catch (error) {
-    const isPlaced = error instanceof UnfitJson && !isNotJson(error)
-    throw badInput(isPlaced ? error.message : 'the request body is not JSON')
+    return parse ? parse(json) : JSON.parse(json.toString('utf8'))
+  } catch {
+    throw badInput('the request body is not JSON')
   }
 }
