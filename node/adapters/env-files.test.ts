@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { loadEnvFiles } from './env-files.ts'
 import { dataDirIn } from './environment.ts'
 
@@ -37,7 +37,19 @@ test('the file of the mode wins, and can use the variables of the others', () =>
   expect(load({ '.env': 'A=1\nB=$UNSET', '.env.production': 'B=$A-2' })).toEqual({ A: '1', B: '1-2' })
 })
 
+test.each(['B=pa#word', 'B="Shop" <shop@example.com>', 'B', 'export B'])(
+  '%j does no harm if the variable is set elsewhere',
+  (line) => {
+    expect(load({ '.env': line, '.env.local': 'B=1' })).toEqual({ B: '1' })
+    load({})
+    vi.stubEnv('B', 'from Docker')
+    onTestFinished(() => void vi.unstubAllEnvs())
+    expect(load({ '.env': `${line}\nA=$B` })).toEqual({ A: 'from Docker' })
+  },
+)
+
 test.each<[string | Buffer, string]>([
+  ['B', 'no setting'],
   ['B=${UNSET}/x', 'UNSET}, which is not set'],
   ['B="pa$word"', 'single quotes'],
   ['B=$B', 'is not set'],

@@ -59,7 +59,8 @@ function settingOf(
   entries: ReadonlyMap<string, EnvEntry>,
   users: readonly string[] = [],
 ): string {
-  const { name, value, isLiteral, place } = entry
+  const { name, value, isLiteral, place, fault } = entry
+  if (fault !== undefined) throw wrongEntry(place, fault)
   const waiting = [...users, name]
 
   function lookUp(other: string): string | undefined {
