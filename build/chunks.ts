@@ -1,6 +1,6 @@
 // Compiles our own sources into few files, because Node.js spends more on finding and linking a small file than on its code
 // (ADR 0015). Each entry keeps its path. Modules that the same entries and lazy imports need share a chunk, so each module
-// exists once, and nothing is loaded earlier than in the sources. Dependencies stay outside, and nothing is minified.
+// exists once, and only `TINY` ones are loaded earlier than in the sources. Dependencies stay outside, and nothing is minified.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,6 +19,20 @@ export const BUILD_OPTIONS = {
 } as const
 
 export const AS_WRITTEN = { keepNames: true, minify: false, minifyInternalExports: false } as const
+
+/** A few lines each, without imports of ours or effects. So many entries need them that each would get a chunk of its own. */
+const TINY = [
+  'checkpoint/archive/in-parallel.ts',
+  'checkpoint/key-text.ts',
+  'mesh/generation.ts',
+  'node/api/as-server.ts',
+  'node/api/before-leave.ts',
+  'node/api/close.ts',
+  'node/api/command-line.ts',
+  'node/net/host-port.ts',
+  'node/ops/observe/printable.ts',
+  'node/ports/console.ts',
+]
 
 const entryName = (source: string): string => source.replace(/\.ts$/, '')
 const FOR_BROWSERS = [ENTRIES.client, ENTRIES.react].map(entryName)
@@ -41,6 +55,9 @@ export async function writeChunks(root: string, dist: string): Promise<void> {
     output: {
       ...AS_WRITTEN,
       dir: dist,
+      codeSplitting: {
+        groups: [{ name: 'tiny', test: (id) => TINY.some((path) => id === join(root, path)) }],
+      },
       // With the hash, a lazy import after an update of the package fails, instead of mixing the code of two releases.
       chunkFileNames: `${CHUNKS}/[name]-[hash].js`,
     },
