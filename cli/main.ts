@@ -82,7 +82,8 @@ async function runToLastByte(argv: readonly string[]): Promise<ExitCode> {
 function loadSettings(argv: readonly string[]): ExitCode | undefined {
   try {
     // A new app must not inherit the settings of the folder from which it is made.
-    if (argv[0] !== 'init') loadEnvFiles('.', process.env['NODE_ENV'] || 'production')
+    if (!['init', 'help', '--help', '--version'].includes(argv[0] ?? 'help'))
+      loadEnvFiles('.', process.env['NODE_ENV'] || 'production')
     return undefined
   } catch (error) {
     return report(error, guarded(ioOf(argv)), flagsIn(argv))

@@ -26,8 +26,8 @@ const CLOCK = String.raw`(?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)`
 /** No other abbreviation of a zone, because several countries share each. */
 const ZONE = String.raw`(?: ?(?<zone>Z|UTC|GMT|[+-]\d\d(?::?\d\d)?))?`
 const FORMS = [
-  // ISO 8601, PostgreSQL, and `git log --date=iso`
-  String.raw`(?<year>\d{4})-(?<month>\d\d)-(?<day>\d\d)[T ]${CLOCK}${ZONE}`,
+  // ISO 8601, PostgreSQL, systemd, and `git log --date=iso`
+  String.raw`${WEEKDAY}(?<year>\d{4})-(?<month>\d\d)-(?<day>\d\d)[T ]${CLOCK}${ZONE}`,
   // `git log`
   String.raw`${WEEKDAY}${MONTH} +(?<day>\d\d?) ${CLOCK} (?<year>\d{4})${ZONE}`,
   // `date`

@@ -45,7 +45,7 @@ export function entriesIn(text: string, file: string): readonly EnvEntry[] {
 
 function faultWithoutQuotes(name: string, source: string): string | undefined {
   const written = source.replace(/^[^=:]*[=:]/, '')
-  if (/^[^#]*(?<!\s)#/.test(written))
+  if (/^[^#]*(?<!\s)#/.test(written) && !written.startsWith('# '))
     return `a # would cut off the value of ${name}. Put the value in single quotes, or a space before a comment`
   if (/^\s*['"`]/.test(written))
     return `the value of ${name} begins with a quote, but does not end with it. Close the quote, or put the whole value in another kind of quotes`

@@ -22,6 +22,7 @@ function load(files: Readonly<Record<string, string | Buffer>>): object {
 
 test.each<[string | Buffer, object]>([
   ['A= \nB=1', { A: '', B: '1' }],
+  ['A=# none yet\nB=1', { A: '', B: '1' }],
   ['A:\t\nB=1', { A: '', B: '1' }],
   [Buffer.from('\ufeffA=é\r\nB=1\r\n', 'utf16le'), { A: 'é', B: '1' }],
   ["# it's=a comment\n\nexport A = 'pa$word#1' # isn't\nB=$A!", { A: 'pa$word#1', B: 'pa$word#1!' }],

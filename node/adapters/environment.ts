@@ -147,7 +147,7 @@ export function parseBytes(text: string, name: string, min: number): number {
   if (unit === undefined && bytes > 0 && (name.startsWith('--') || bytes < MIB))
     throw new MeshError(
       'BAD_INPUT',
-      `${name}: "${text}" has no unit; write ${amount}MiB, or ${amount}B for bytes`,
+      `${name}: "${text}" has no unit; write ${amount}${bytes < MIB ? 'MiB' : 'B'}`,
     )
   if (!(bytes >= min))
     throw new MeshError(

@@ -11,6 +11,8 @@ test.each([
   ['0 0 10 ? * MON-FRI', 'UTC', '2030-07-01T10:00'],
   ['0 0 10 ? * TUE#1', 'UTC', '2030-07-02T10:00'],
   ['0 10 * * 2', 'UTC', '2030-07-02T10:00'],
+  ['0 10 */2 * +MON', 'UTC', '2030-07-01T10:00'],
+  ['0 10 */2 * *', 'UTC', '2030-07-01T10:00'],
   ['@monthly', 'GMT', '2030-07-01T00:00'],
 ])('%s in %s runs at %s', (cron, timeZone, time) => {
   checkCalendar([cron, timeZone])
@@ -22,6 +24,7 @@ test.each([
   ['0 10 ? * MON *', 'UTC', 'Amazon'],
   ['0 10 1 * ? *', 'UTC', 'Amazon'],
   ['0 0 10 ? * 2', 'UTC', 'names'],
+  ['0 10 */2 * 1', 'UTC', 'both the day and the weekday'],
   ['0 10 ? * 2-6', 'UTC', 'names'],
   ['0 10 * * *', 'BST', 'IANA'],
   ['0 10 * * *', 'IST', 'IANA'],

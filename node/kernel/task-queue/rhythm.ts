@@ -39,10 +39,14 @@ export function checkCalendar(calendar: Calendar): void {
   if (doubt !== undefined) throw noSchedule(calendar, doubt)
 }
 
-/** A `?` is the mark of another dialect: Amazon's has no seconds but a year, and like Quartz it counts Sunday as 1. */
 function doubtAboutFields(fields: readonly string[]): string | undefined {
+  const [second, minute, hour, day = '*', month, weekday = '*'] =
+    fields.length > 5 ? fields : ['0', ...fields]
+  const days = [day, weekday]
+  if (days.some((field) => field.startsWith('*/')) && days.every((field) => !/^([*?]$|\+)/.test(field)))
+    return 'schedulers differ in whether both the day and the weekday must fit. For both, put + before the weekday. For either, write a range in place of *'
+  // A `?` is the mark of another dialect: Amazon's has no seconds but a year, and like Quartz it counts Sunday as 1.
   if (!fields.some((field) => field.includes('?'))) return undefined
-  const [second, minute, hour, , month, weekday = ''] = fields.length > 5 ? fields : ['0', ...fields]
   if ([second, minute, hour, month].includes('?'))
     return "of six fields, the first is the second. If the last is a year, as in Amazon's schedules, leave it out. Write * for ?, and weekdays by their names"
   if (/(^|[,+-])\d/.test(weekday))
