@@ -7,9 +7,13 @@ import type * as Encoding from '@exodus/bytes/encoding-lite.js'
 
 type Decoder = InstanceType<typeof Encoding.TextDecoder>
 
-const LIBRARY = '@exodus/bytes/encoding-lite.js'
 /** Loaded with the first text, because that takes 15 ms, and most commands read none. */
 let library: typeof Encoding | undefined
+
+function loadLibrary(): typeof Encoding {
+  const require = createRequire(import.meta.resolve('@exodus/bytes/encoding-lite.js'))
+  return require('@exodus/bytes/encoding-lite.js')
+}
 
 /** The message has no subject, so that the caller can put the name of a file before it. */
 export class NotText extends Error {
@@ -28,7 +32,7 @@ const NEWLINE = 10
 
 /** `start`: the first bytes of the input. The decoder drops the mark. */
 export function decoderFor(start: Uint8Array): Decoder {
-  library ??= createRequire(import.meta.resolve(LIBRARY))(LIBRARY) as typeof Encoding
+  library ??= loadLibrary()
   return new library.TextDecoder(library.getBOMEncoding(start) ?? 'utf-8', { fatal: true })
 }
 
