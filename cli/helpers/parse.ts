@@ -2,6 +2,7 @@
 
 import { ROLES, type Role } from '../../mesh/registry/roles.ts'
 import { isAmount, MAX_AMOUNT } from '../../mesh/resources.ts'
+import { MeshError } from '../../node/api/errors.ts'
 import { readWord, UnfitJson } from '../../node/api/read-json.ts'
 import { hostPortOf } from '../../node/net/host-port.ts'
 import { UsageError } from './errors.ts'
@@ -74,7 +75,8 @@ export function parseArgument(text: string): unknown {
   try {
     return readWord(text)
   } catch (error) {
-    if (!(error instanceof UnfitJson) || error.code === 'TOO_LARGE') throw error
+    if (!(error instanceof UnfitJson)) throw error
+    if (error.code === 'TOO_LARGE') throw new MeshError('TOO_LARGE', error.message, { executed: 'no' })
     const { kind, path, advice } = error.fault
     if (kind === 'syntax')
       throw new UsageError(
