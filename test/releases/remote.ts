@@ -31,7 +31,8 @@ export class Remote<Offered extends Requests> {
     env: NodeJS.ProcessEnv = {},
     command: readonly string[] = [],
   ) {
-    const [execPath, ...execArgv] = [...command, process.execPath]
+    const words = [...command, process.execPath]
+    const [execPath, ...execArgv] = words
     const options = { silent: true, execPath, execArgv, env: { ...process.env, ...env } }
     this.#child = fork(program, args, { ...options, serialization: 'advanced' })
     for (const stream of [this.#child.stdout!, this.#child.stderr!])
