@@ -13,7 +13,7 @@ import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
 import { indexes } from './cases/indexes.ts'
 import { largeCalls } from './cases/large-calls.ts'
-import { live } from './cases/live.ts'
+import { type LivePhase, live } from './cases/live.ts'
 import { liveLists } from './cases/live-lists.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
@@ -42,6 +42,7 @@ export const allCases = (
   stackOptions: StackOptions,
   storedBytes: number,
   checkpointSizes: readonly number[],
+  livePhases: readonly LivePhase[],
 ): readonly Case[] => [
   calls,
   durable,
@@ -50,7 +51,7 @@ export const allCases = (
   cores(dayOptions.hostFlags),
   gateway,
   watchers,
-  live(dayOptions.hostFlags),
+  live(dayOptions.hostFlags, livePhases),
   liveLists,
   accessChecks,
   workflows,

@@ -12,7 +12,7 @@
 // --size <n> (100000)      actors of `indexes` and `migration`; with 1000 the former leaves out the backfill and the memory, and takes a minute
 // --stored-mb <n> (10000)  the data of `gigabytes` and `archive`, which need four times as much free disk
 // --weights-mb <n,n> (8,48,512) the sizes of `checkpoints`
-// --beside <checkout>      `start`, `cores` and `stack` also measure another checkout, which must be built
+// --beside <checkout>      `start`, `cores`, `live` and `stack` also measure another checkout, which must be built
 //
 // The options of `day`:
 // --size <n> (100000), --rate <n> (300)   records; calls a second
@@ -22,7 +22,7 @@
 // --plot <file>            draws the latency through the first deployment, as SVG
 // --host-flag=<flag>       for the Node.js of the hosts, such as --cpu-prof; can be repeated
 // `stack` shares most of them, with defaults of its own. `live` and `peers-actors` take --host-flag.
-// --phases and --systems apply to `stack` if it is the only case.
+// --phases and --systems apply to `stack` if it is the only case. So does --phases to `live`, which has game and chat.
 //
 // The tables show the median of the rounds, with their range in brackets.
 // Exits with 1 if a case failed.
@@ -31,6 +31,7 @@ import { cpus, loadavg, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { youngGenerationFlags } from '../node/ports/young-generation.ts'
+import { LIVE_PHASES } from './cases/live.ts'
 import { STACK_PHASES } from './cases/stack.ts'
 import { allCases } from './cases.ts'
 import { PHASES } from './day/phases.ts'
@@ -117,7 +118,9 @@ async function main(): Promise<void> {
     },
   })
   const chosen = { phases: values.phases, systems: values.systems }
-  const [ofStack, ofDay] = positionals.join() === 'stack' ? [chosen, undefined] : [undefined, chosen]
+  const ofStack = positionals.join() === 'stack' ? chosen : undefined
+  const ofLive = positionals.join() === 'live' ? chosen : undefined
+  const ofDay = ofStack || ofLive ? undefined : chosen
   // As docs/operating/production.md tells apps to start. A later flag overrides an earlier one.
   const hostFlags = [...youngGenerationFlags(), ...values['host-flag']]
   const cases = allCases(
@@ -139,6 +142,7 @@ async function main(): Promise<void> {
     },
     wholeNumber('stored-mb', values['stored-mb']) * 1e6,
     values['weights-mb'].split(',').map((text) => wholeNumber('weights-mb', text) * 1e6),
+    namesIn('phases', ofLive?.phases, LIVE_PHASES),
   )
   const list = cases.map(({ name, about }) => `${name.padEnd(16)}${about}`).join('\n')
   if (values.list) {

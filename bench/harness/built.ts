@@ -9,7 +9,7 @@ import { PACKAGE_ROOT } from '../../node/entries.ts'
 import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
 import { CHILD, Worker } from './worker.ts'
 
-const ROOT = fileURLToPath(PACKAGE_ROOT)
+export const ROOT = fileURLToPath(PACKAGE_ROOT)
 
 /**
  * Compiles the package and `jobs` into the directory. Returns the function that starts a process from there. With `copy`,
@@ -22,24 +22,36 @@ export function built<Jobs extends object>(
   flags: readonly string[] = youngGenerationFlags(),
   copy?: string,
 ): () => Promise<Worker<Jobs>> {
-  const outDir = join(directory, 'dist')
-  const config = {
-    extends: join(ROOT, 'tsconfig.build.json'),
-    compilerOptions: { outDir, declaration: false },
-    files: [fileURLToPath(jobs), CHILD],
-  }
-  writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(config))
-  copyFileSync(join(ROOT, 'package.json'), join(directory, 'package.json'))
-  for (const name of ['node_modules', 'bin']) symlinkSync(join(ROOT, name), join(directory, name))
-  execFileSync(process.execPath, [join(ROOT, 'node_modules/typescript/bin/tsc'), '-p', directory], {
-    stdio: 'inherit',
-  })
+  const fork = builtFrom<Jobs>(ROOT, jobs, directory, flags)
   if (copy !== undefined) {
-    const ownPackage = join(outDir, 'bench')
+    const ownPackage = join(directory, 'dist/bench')
     writeFileSync(join(ownPackage, 'package.json'), JSON.stringify({ type: 'module' }))
     mkdirSync(join(ownPackage, 'node_modules'))
     symlinkSync(copy, join(ownPackage, 'node_modules/actor-mesh'))
   }
-  const compiled = (source: string): string => join(outDir, relative(ROOT, source).replace(/ts$/, 'js'))
-  return () => Worker.start(pathToFileURL(compiled(fileURLToPath(jobs))), flags, compiled(CHILD))
+  return fork
+}
+
+/** Like `built`, from the sources of the `checkout` that has `jobs`. */
+export function builtFrom<Jobs extends object>(
+  checkout: string,
+  jobs: URL,
+  directory: string,
+  flags: readonly string[],
+): () => Promise<Worker<Jobs>> {
+  const child = join(checkout, relative(ROOT, CHILD))
+  const outDir = join(directory, 'dist')
+  const config = {
+    extends: join(checkout, 'tsconfig.build.json'),
+    compilerOptions: { outDir, declaration: false },
+    files: [fileURLToPath(jobs), child],
+  }
+  writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(config))
+  copyFileSync(join(checkout, 'package.json'), join(directory, 'package.json'))
+  for (const name of ['node_modules', 'bin']) symlinkSync(join(checkout, name), join(directory, name))
+  execFileSync(process.execPath, [join(checkout, 'node_modules/typescript/bin/tsc'), '-p', directory], {
+    stdio: 'inherit',
+  })
+  const compiled = (source: string): string => join(outDir, relative(checkout, source).replace(/ts$/, 'js'))
+  return () => Worker.start(pathToFileURL(compiled(fileURLToPath(jobs))), flags, compiled(child))
 }

@@ -1,6 +1,8 @@
 // Starts meshes of server.ts.
 
-import { built } from '../harness/built.ts'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { builtFrom, ROOT } from '../harness/built.ts'
 import type { Bench } from '../harness/case.ts'
 
 /** The running servers of one system. */
@@ -14,10 +16,13 @@ export interface Servers {
 /** Shards are placed only on peers whose links have worked for this long. */
 export const SETTLE_MS = 3000
 
-/** Builds once. The result starts a mesh of one peer or three. `flags` are for the Node.js of the peers. */
-export function meshes(bench: Bench, flags: readonly string[]) {
-  const jobs = new URL('./server.ts', import.meta.url)
-  const fork = built<typeof import('./server.ts')>(jobs, bench.directory(), flags)
+/**
+ * Builds once. The result starts a mesh of one peer or three. `flags` are for the Node.js of the peers.
+ * Another `checkout` runs its own server.ts, whose classes have only the options that it knows.
+ */
+export function meshes(bench: Bench, flags: readonly string[], checkout = ROOT) {
+  const jobs = pathToFileURL(join(checkout, 'bench/live/server.ts'))
+  const fork = builtFrom<typeof import('./server.ts')>(checkout, jobs, bench.directory(), flags)
   return async (size: 1 | 3): Promise<Servers> => {
     const peers = await Promise.all(Array.from({ length: size }, fork))
     bench.teardown(() => Promise.all(peers.map((peer) => peer.kill())))

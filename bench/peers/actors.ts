@@ -14,6 +14,7 @@ import { startWorkerd, WORKERD_HOW } from './workerd.ts'
 const COUNTERS = 100
 const IN_FLIGHT = 64
 const CALLS_MS = 6000
+const PLAY_MS = 4000
 const RETRY_MS = 20
 /** A request that a killed server has swallowed is repeated after this time. */
 const PATIENCE_MS = 10_000
@@ -58,10 +59,11 @@ async function measure(bench: Bench, servers: Servers, way: (typeof WAYS)[keyof 
     metric(title, 'memory after them', 'MiB', memoryMiB(processes)),
   ]
   if (way.hasSockets) {
-    const chat = await play(bench, servers, 'raw sockets', CHAT)
-    const game = await play(bench, servers, 'raw sockets', GAME)
-    chat.close()
-    game.close()
+    bench.say(`${title}: a chat and a game`)
+    const sockets = { servers, client: 'raw sockets', routing: 'by room' } as const
+    const times = { warmUpMs: bench.warmUpMs, forMs: PLAY_MS }
+    const chat = await play(sockets, CHAT, times)
+    const game = await play(sockets, GAME, times)
     rows.push(
       metric(title, 'CPU time: a durable message to 20', 'ms', (20 * chat.msPerSecond) / chat.heardPerSecond),
       metric(title, 'CPU time: a second of a game', 'ms', game.msPerSecond / GAME.rooms),

@@ -19,6 +19,9 @@ class Room extends DurableObject {
     this.welcome(socket)
     return new Response(null, { status: 101, webSocket: client })
   }
+  webSocketClose(socket) {
+    socket.close()
+  }
   broadcast(message) {
     const text = JSON.stringify(message)
     for (const socket of this.ctx.getWebSockets()) socket.send(text)
@@ -49,6 +52,12 @@ export class Game extends Room {
   webSocketMessage(_socket, json) {
     const { seat, seq } = JSON.parse(json)
     this.#inputs.set(seat, seq)
+  }
+  webSocketClose(socket) {
+    super.webSocketClose(socket)
+    if (this.ctx.getWebSockets().some((other) => other.readyState === WebSocket.OPEN)) return
+    clearInterval(this.#ticks)
+    this.#ticks = undefined
   }
   #tick() {
     for (const [seat, seq] of this.#inputs)
