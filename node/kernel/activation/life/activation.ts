@@ -232,7 +232,7 @@ export class Activation {
     this.#send('call')
   }
 
-  /** The object that takes new calls. During a move, the object still takes reads [drain-before-leaving]. */
+  /** The object that takes new calls. During a move, the object still answers reads [drain-before-leaving]. */
   get receiver(): LiveActor | undefined {
     return this.phase === 'serving' || this.#life.isLeaving ? this.#live : undefined
   }
@@ -453,6 +453,8 @@ export class Activation {
         )
       case 'redirect':
         for (const call of this.pending.takeAll()) this.pending.answer(call, MOVING)
+        return this.#perform('dismiss')
+      case 'dismiss':
         this.#copying?.reject(new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is moving`))
         this.#copying = undefined
         this.#converter.abort(new MeshError('MESH_UNAVAILABLE', `${this.entry.key} is moving`))

@@ -88,6 +88,7 @@ function after(before: World, [event, change]: Move): World {
   const { phase } = life
   world.life = life
   if (effects.includes('kill')) world.hasObject = false
+  if (effects.includes('dismiss')) world.owesCopy = false
   if (effects.includes('redirect')) Object.assign(world, { call: 'none', adminCall: 'none', owesCopy: false })
   if (effects.includes('copy')) {
     holds(
@@ -113,8 +114,13 @@ function after(before: World, [event, change]: Move): World {
   )
   holds(!before.life.isLeaving || life.isLeaving, 'nobody returns')
   holds(
-    !life.isLeaving || (isEmpty && ['stopping', 'handing over', 'handed over'].includes(phase)),
+    !life.isLeaving || phase === 'stopping' || (isEmpty && ['handing over', 'handed over'].includes(phase)),
     '[nothing-after-hand-over]',
+  )
+  holds(!life.isLeaving || !world.owesCopy, 'no copy waits for a leaving actor')
+  holds(
+    phase !== 'stopping' || effects.includes('redirect') === (life.isLeaving && event === 'hurry'),
+    '[mailbox-outlasts-drain]',
   )
   holds(
     phase !== 'asleep' || (isEmpty && world.isSaved && !world.owesCopy && !world.owesAlarm),

@@ -14,12 +14,15 @@
 // through all phases. So a call that arrives while the actor
 //
 // - falls asleep waits for `onDeactivate`, and then gets a new object;
-// - moves is sent back, and its caller repeats it at the next owner. Only reads are answered until the last write returns;
+// - moves waits until the object has stopped, and is then sent back, so that its caller repeats it at the next owner. Only reads
+//   are answered until the last write returns;
 // - is deleted waits for the tombstone. A repeat then gets its first answer. Any other call may create the actor anew,
 //   unless its name was kept (absent.ts).
 //
 // - [one-object] An object starts only after the previous one has stopped, or was killed.
 // - [nothing-after-hand-over] Once the actor leaves, nothing begins but its stop and its hand-over.
+// - [mailbox-outlasts-drain] A leaving actor keeps its mailbox while it waits for its running write, because that write may
+//   itself wait for one of those calls. Only in the mailbox is a call seen by the search for deadlocks, and by [wound-wait].
 // - [sleep-only-saved] The actor leaves memory only with an empty mailbox, and when acknowledged records have everything.
 // - [tombstone-before-next-life] No tombstone is being written while the next incarnation begins. It could land
 //   behind that actor's first record, and delete it.
@@ -112,7 +115,9 @@ export type LifeEffect =
   | 'kill'
   | 'interrupt'
   | 'copy'
-  /** Turns away all that waits for this owner: queued calls, copies, and callers of `wake`. */
+  /** Turns away copies, and callers of `wake`. */
+  | 'dismiss'
+  /** Turns away all that waits for this owner: like `dismiss`, and the queued calls too. */
   | 'redirect'
   /** Answers calls that stem from the deleted actor's last sends. The tombstone waits for those sends, so they would deadlock. */
   | 'callbacks'
@@ -162,8 +167,9 @@ function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTran
       return phase === 'serving' ? enter({ ...life, isDue: true }, 'stopping') : stay(life)
     case 'leave': {
       const leaving = { ...life, isLeaving: true }
-      if (phase === 'stopping') return stay(leaving, 'redirect')
-      return enter(leaving, phase === 'serving' ? 'stopping' : 'handing over', 'redirect')
+      if (phase === 'stopping') return stay(leaving, 'dismiss')
+      if (phase === 'serving') return enter(leaving, 'stopping', 'dismiss')
+      return enter(leaving, 'handing over', 'redirect')
     }
     case 'hurry':
       return stay(life)
@@ -186,11 +192,11 @@ function react(life: Life, event: LifeEvent, situation: LifeSituation): LifeTran
 /** Once the actor leaves, events only advance its stop and its hand-over [nothing-after-hand-over]. */
 function whileLeaving(life: Life, event: LifeEvent): LifeTransition {
   const isStopping = life.phase === 'stopping'
-  if (event === 'done') return enter(life, isStopping ? 'handing over' : 'handed over')
+  if (event === 'done') return enter(life, isStopping ? 'handing over' : 'handed over', 'redirect')
   if (event === 'broke') return enter(life, isStopping ? 'handing over' : 'handed over', 'kill', 'redirect')
-  if (isStopping && (event === 'kill' || event === 'failed'))
-    return enter(life, 'handing over', 'kill', 'redirect')
-  return stay(life, isStopping && event === 'hurry' ? 'interrupt' : 'redirect')
+  if (!isStopping) return stay(life, 'redirect')
+  if (event === 'kill' || event === 'failed') return enter(life, 'handing over', 'kill', 'redirect')
+  return event === 'hurry' ? stay(life, 'interrupt', 'redirect') : stay(life, 'dismiss') // [mailbox-outlasts-drain]
 }
 
 /** New work has arrived. The work waits for the task of the current phase, unless that phase is `saving`. */

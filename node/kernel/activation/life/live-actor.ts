@@ -366,7 +366,8 @@ export class LiveActor {
     const alarm = alarmId === undefined ? undefined : this.log.taskQueue.alarm(alarmId)
     // The alarm was cancelled, or has become a dead letter [call-has-one-owner].
     const isStale = alarmId !== undefined && alarm?.n !== frame.id.n
-    const refused = isStale ? refusal(alarmIsGone(frame)) : this.#refusalOf(frame)
+    const moving = this.#mayBegin(frame) ? undefined : MOVING
+    const refused = isStale ? refusal(alarmIsGone(frame)) : (this.#refusalOf(frame) ?? moving)
     const retry = this.#pending.find(frame.id)
     if (refused !== undefined) {
       if (retry?.stage === 'queued') this.#pending.answer(retry, refused)
@@ -510,7 +511,7 @@ export class LiveActor {
     const { key, incarnation } = this.#init.entry
     if ((frame.incarnation ?? ownSenderOf(frame) ?? incarnation) !== incarnation)
       return refusal(recreated(key))
-    return this.#mayBegin(frame) ? undefined : MOVING
+    return this.#isOver ? MOVING : undefined // Until then, a call that may not begin is queued [mailbox-outlasts-drain].
   }
 
   /** Whether the stage lets the call begin. During a drain, only reads do [drain-before-leaving]. */
@@ -563,7 +564,8 @@ export class LiveActor {
   #accept(call: MethodCall | undefined): void {
     if (call === undefined) return
     outside(() => {
-      if (call.source === 'caller' && this.#runsBeside(call.frame, call.source)) this.#read(call)
+      if (call.source === 'caller' && this.#runsBeside(call.frame, call.source) && this.#mayBegin(call.frame))
+        this.#read(call)
       else if (call.source !== 'caller' || !call.frame.transaction || this.#transactions.admits(call)) {
         this.#pending.queue(call)
         if (call.source === 'caller' && call.frame.transaction) this.branch?.arrived(call)
