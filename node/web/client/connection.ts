@@ -8,6 +8,12 @@ export interface GatewayLine {
   close(): void
 }
 
+export interface LineTarget {
+  readonly url: string
+  /** `<type>/<name>`, encoded as in a path. A proxy sends all lines with one room to one gateway, which ignores the room. */
+  readonly room?: string | undefined
+}
+
 export interface LineListener {
   /** Gets each message, or each piece of a large one. */
   readonly onMessage: (text: string) => void
@@ -16,7 +22,10 @@ export interface LineListener {
 }
 
 /** It calls back neither before it has returned nor after `close()`. Throws if the URL cannot be used. */
-export type Connect = (init: LineListener & { readonly url: string }) => GatewayLine
+export type Connect = (init: LineListener & LineTarget) => GatewayLine
+
+export const withRoom = (url: string, room: string | undefined): string =>
+  room ? `${url}${url.includes('?') ? '&' : '?'}mesh-room=${room}` : url
 
 const HEAD_START_MS = 1000
 /** After the first transport has hung. */
@@ -31,7 +40,7 @@ const FORGIVEN = 2
 export function either(first: Connect, second: Connect): Connect {
   let headStartMs = HEAD_START_MS
   let forgiven = 0
-  return ({ url, onMessage, onLost }) => {
+  return ({ onMessage, onLost, ...target }) => {
     const open = new Map<Connect, GatewayLine>()
     let timer: ReturnType<typeof setTimeout> | undefined
     let fallBack: (() => void) | undefined
@@ -49,7 +58,7 @@ export function either(first: Connect, second: Connect): Connect {
     }
     const begin = (connect: Connect): GatewayLine => {
       const connection = connect({
-        url,
+        ...target,
         onMessage(text) {
           if (!isDecided) headStartMs = connect === second && open.has(first) ? SHORT_START_MS : HEAD_START_MS
           forgiven = connect === first ? FORGIVEN : 0

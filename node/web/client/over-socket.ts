@@ -1,12 +1,12 @@
 // A connection that is one WebSocket.
 
 import { encodeMessage, PROTOCOLS } from '../http/protocol.ts'
-import type { Connect } from './connection.ts'
+import { type Connect, withRoom } from './connection.ts'
 import type { ClientError } from './error.ts'
 import { refusalOfOffer } from './over-stream.ts'
 
-export const overSocket: Connect = ({ url, onMessage, onLost }) => {
-  const socket = new WebSocket(url.replace(/^http/, 'ws'), [...PROTOCOLS])
+export const overSocket: Connect = ({ url, room, onMessage, onLost }) => {
+  const socket = new WebSocket(withRoom(url, room).replace(/^http/, 'ws'), [...PROTOCOLS])
   socket.onerror = socket.onclose = () => onLost(new Error(`no WebSocket to ${url}`))
   socket.onmessage = ({ data }) => onMessage(data)
   return {
@@ -28,10 +28,11 @@ export const overSocket: Connect = ({ url, onMessage, onLost }) => {
  */
 export function overSocketAlone(): Connect {
   const refusals = new Map<string, ClientError | undefined>()
-  return ({ url, onMessage, onLost }) => {
+  return ({ url, room, onMessage, onLost }) => {
     let hasHeard = false
     return overSocket({
       url,
+      room,
       onMessage(text) {
         hasHeard = true
         refusals.delete(url)

@@ -11,7 +11,7 @@ import {
   STREAM_HEADER,
   STREAM_PATH,
 } from '../http/protocol.ts'
-import type { Connect } from './connection.ts'
+import { type Connect, withRoom } from './connection.ts'
 import { ClientError } from './error.ts'
 
 /** A load balancer may give a POST to a peer that has just gone, while the stream is well. */
@@ -27,7 +27,7 @@ const BATCH_LENGTH = 70_000
 /** Each POST counts in the user's budget, so pings that come in quick succession share one answer. */
 const PONG_MS = 250
 
-export const overStream: Connect = ({ url, onMessage, onLost }) => {
+export const overStream: Connect = ({ url, room, onMessage, onLost }) => {
   const closing = new AbortController()
   const { signal } = closing
   const waiting: string[] = []
@@ -51,7 +51,7 @@ export const overStream: Connect = ({ url, onMessage, onLost }) => {
     headers: Record<string, string>,
     signal: AbortSignal,
   ): Promise<Response> =>
-    fetch(to, {
+    fetch(withRoom(to, room), {
       method: 'POST',
       headers: { ...headers, ...(token && { authorization: `Bearer ${token}` }) },
       credentials: 'include', // as a WebSocket does

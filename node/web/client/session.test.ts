@@ -26,16 +26,17 @@ function played(choose = (connect: Connect) => connect) {
     tell(message: GatewayMessage, body?: unknown): void
     onMessage(text: string): void
     lose(): void
+    room: string | undefined
   }[] = []
   const heard: (ClientMessage & { user: string | undefined })[] = []
-  const connect: Connect = ({ onMessage, onLost }) => {
+  const connect: Connect = ({ room, onMessage, onLost }) => {
     const { cookie } = world
     let isOpen = true
     let user: string | undefined
     const tell = (message: GatewayMessage, body?: unknown) =>
       queueMicrotask(() => isOpen && onMessage(encodeMessage(message, encodeBody(body))))
     const lose = () => queueMicrotask(() => isOpen && onLost(new Error('lost')))
-    lines.push({ tell, onMessage, lose })
+    lines.push({ tell, onMessage, lose, room })
     return {
       close: () => {
         isOpen = false
@@ -360,6 +361,61 @@ describe('[call-keeps-its-user]', () => {
     void call()
     await pass()
     expect(all('call')).toMatchObject([{ user: 'bob' }])
+  })
+})
+
+describe('[room-is-a-wish]', () => {
+  const ROOM = 'Room/a%2Fb'
+  function inRoom() {
+    const play = played()
+    const connect = () => new ResumingConnection(play.session, 'Room', 'a/b')
+    return { ...play, connect, rooms: () => play.lines.map(({ room }) => room) }
+  }
+
+  test("a line with nothing open gives way to one for a connection's room", async () => {
+    const { call, tell, all, connect, rooms } = inRoom()
+    void call()
+    await pass()
+    await tell({ kind: 'result', n: 0 })
+    connect()
+    await pass()
+    expect(rooms()).toEqual([undefined, ROOM])
+    expect(all('connect')).toHaveLength(1)
+  })
+
+  test.each(['watch', 'call'] as const)('a line with an open %s stays', async (kind) => {
+    const play = inRoom()
+    void play[kind]()
+    await pass()
+    play.connect()
+    await pass()
+    expect(play.rooms()).toEqual([undefined])
+  })
+
+  test('a second failure in a row ends the wish', async () => {
+    const { world, connect, rooms } = inRoom()
+    world.isOffline = true
+    connect()
+    await pass(10_000)
+    expect(rooms().slice(0, 3)).toEqual([ROOM, ROOM, undefined])
+  })
+
+  test('the client does not return to a gateway that lacks a method', async () => {
+    const { connect, call, tell, rooms } = inRoom()
+    connect()
+    void call()
+    await pass()
+    await tell({ kind: 'failed', n: 0 }, { ...UNAVAILABLE, data: { isElsewhere: true } })
+    await pass(1000)
+    expect(rooms()).toEqual([ROOM, undefined])
+  })
+
+  test('nor to one that serves nothing', async () => {
+    const { connect, beats, rooms } = inRoom()
+    connect()
+    await pass()
+    await beats(8)
+    expect(rooms()).toEqual([ROOM, undefined])
   })
 })
 
