@@ -30,13 +30,13 @@
 import { cpus, loadavg, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { youngGenerationFlags } from '../node/ports/young-generation.ts'
 import { LIVE_PHASES } from './cases/live.ts'
 import { STACK_PHASES } from './cases/stack.ts'
 import { allCases } from './cases.ts'
 import { PHASES } from './day/phases.ts'
 import { SYSTEMS } from './day/report.ts'
 import { type Case, exitOnSignals, type Row, runCase } from './harness/case.ts'
+import { serverFlags } from './harness/flags.ts'
 import { tables } from './harness/table.ts'
 import { STACKS } from './stack/report.ts'
 
@@ -122,7 +122,7 @@ async function main(): Promise<void> {
   const ofLive = positionals.join() === 'live' ? chosen : undefined
   const ofDay = ofStack || ofLive ? undefined : chosen
   // As docs/operating/production.md tells apps to start. A later flag overrides an earlier one.
-  const hostFlags = [...youngGenerationFlags(), ...values['host-flag']]
+  const hostFlags = [...serverFlags(), ...values['host-flag']]
   const cases = allCases(
     {
       size: wholeNumber('size', values.size ?? '100000'),

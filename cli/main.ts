@@ -11,6 +11,7 @@ import { createNode } from '../node/on-demand.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { exitNow } from '../node/peer/platform/exit.ts'
+import { fixHeapGrowth } from '../node/ports/heap-flags.ts'
 import { loadCommands } from './commands.ts'
 import { stepsText } from './helpers/advice.ts'
 import { TESTNET_DIR } from './helpers/command.ts'
@@ -25,7 +26,11 @@ import { OutputError } from './helpers/standard-output.ts'
 const EXIT_GRACE_MS = 1_000
 
 const realServices: CliServices = {
-  createNode: (options) => createNode({ ...options, transports: [webSocketsOnDemand()] }),
+  async createNode(options) {
+    const node = await createNode({ ...options, transports: [webSocketsOnDemand()] })
+    fixHeapGrowth()
+    return node
+  },
   control: (dataDir) => new ControlClient(dataDir, sayWaiting, isHeld),
 }
 

@@ -5,7 +5,7 @@ import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { tempDir } from './test-support/run-cli.ts'
 
 const BIN = fileURLToPath(new URL('../bin/mesh.mjs', import.meta.url))
@@ -60,7 +60,9 @@ test('no compiled code is kept in the temporary directory, where other users cou
 test.skipIf(process.platform === 'win32').each([
   ['bounds the young generation', '', [], ['--max-semi-space-size=8']],
   ['keeps the size in NODE_OPTIONS', '--max_semi_space_size=32', [], []],
-  ['keeps the flags that Node.js was given', '', ['--no-warnings'], ['--no-warnings']],
+  ['keeps the size on the command line', '', ['--max-semi-space-size=32'], ['--max-semi-space-size=32']],
+  ['keeps other flags beside its own', '', ['--no-warnings'], ['--max-semi-space-size=8', '--no-warnings']],
+  ['runs no preloaded module twice', '', ['--import', 'node:os'], ['--import', 'node:os']],
 ])('mesh node %s', async (_, NODE_OPTIONS, execArgv, expected) => {
   const cwd = tempDir()
   writeFileSync(
@@ -70,6 +72,29 @@ test.skipIf(process.platform === 'win32').each([
   const env = { ...process.env, NODE_OPTIONS }
   const { out } = await mesh(['node', '--actors', 'app.mjs'], { cwd, execArgv, env })
   expect(out).toContain(JSON.stringify([process.pid, expected]))
+})
+
+// No function returns a flag of V8, but the tag of its compiled code depends on this one.
+test.each([
+  ['fixes the growth of the heap', [], 70],
+  ['keeps a growth that was given', ['--heap-growing-percent=150'], 150],
+])('[own-flag-wins] mesh node %s', async (_, execArgv, percent) => {
+  const cwd = tempDir()
+  writeFileSync(
+    join(cwd, 'app.mjs'),
+    `import { cachedDataVersionTag } from 'node:v8'
+    import { Actor } from '${new URL('../node/index.ts', import.meta.url)}'
+    export class Idle extends Actor {}
+    process.on('exit', () => console.log('tag', cachedDataVersionTag()))`,
+  )
+  const command = [...execArgv, BIN, 'node', '--actors', 'app.mjs']
+  const running = promisify(execFile)(process.execPath, command, { cwd })
+  onTestFinished(() => void running.child.kill('SIGKILL'))
+  await expect.poll(async () => (await mesh(['status'], { cwd })).code, { timeout: 60_000 }).toBe(0)
+  running.child.kill('SIGTERM')
+  const flags = [`--heap-growing-percent=${percent}`, '-p', 'v8.cachedDataVersionTag()']
+  const expected = await promisify(execFile)(process.execPath, flags)
+  expect((await running).stdout).toContain(`tag ${expected.stdout}`)
 })
 
 test('exit codes and output reach the shell', async () => {

@@ -14,6 +14,7 @@ import { errorToWire } from '../node/ops/control/wire.ts'
 import { measuredNodes } from '../node/ops/metrics/offer.ts'
 import { exitNow } from '../node/peer/platform/exit.ts'
 import { importNative } from '../node/peer/platform/native.ts'
+import { fixHeapGrowth } from '../node/ports/heap-flags.ts'
 import type { GatewayOptions } from '../node/web/http/options.ts'
 import { Clients } from './chaos/clients.ts'
 import { fillPool, slowArchive } from './chaos/peer-loads.ts'
@@ -83,6 +84,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   archive = options.archive
   const logger = pino({ level: process.env['TESTNET_LOG_LEVEL'] ?? 'info', base: null }, { write: print })
   node = await createNode({ keep: true, ...options, ...(await importApp(actors)), logger })
+  fixHeapGrowth()
   started.resolve(node)
   for (const event of EVENTS) {
     node.on(event, (detail) => {

@@ -6,7 +6,7 @@ import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { PACKAGE_ROOT } from '../../node/entries.ts'
-import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
+import { flagsOf, serverFlags } from './flags.ts'
 import { CHILD, Worker } from './worker.ts'
 
 export const ROOT = fileURLToPath(PACKAGE_ROOT)
@@ -14,15 +14,15 @@ export const ROOT = fileURLToPath(PACKAGE_ROOT)
 /**
  * Compiles the package and `jobs` into the directory. Returns the function that starts a process from there. With `copy`,
  * jobs that import the package by its name get the built one in that folder. `flags` are for Node.js, by default those that
- * docs/operating/production.md recommends.
+ * docs/operating/production.md recommends. A copy runs as its own documents say.
  */
 export function built<Jobs extends object>(
   jobs: URL,
   directory: string,
-  flags: readonly string[] = youngGenerationFlags(),
+  flags: readonly string[] = serverFlags(),
   copy?: string,
 ): () => Promise<Worker<Jobs>> {
-  const fork = builtFrom<Jobs>(ROOT, jobs, directory, flags)
+  const fork = builtFrom<Jobs>(ROOT, jobs, directory, flagsOf(copy ?? ROOT, flags))
   if (copy !== undefined) {
     const ownPackage = join(directory, 'dist/bench')
     writeFileSync(join(ownPackage, 'package.json'), JSON.stringify({ type: 'module' }))
@@ -53,5 +53,6 @@ export function builtFrom<Jobs extends object>(
     stdio: 'inherit',
   })
   const compiled = (source: string): string => join(outDir, relative(checkout, source).replace(/ts$/, 'js'))
-  return () => Worker.start(pathToFileURL(compiled(fileURLToPath(jobs))), flags, compiled(child))
+  const ownFlags = flagsOf(checkout, flags)
+  return () => Worker.start(pathToFileURL(compiled(fileURLToPath(jobs))), ownFlags, compiled(child))
 }

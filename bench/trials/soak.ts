@@ -2,12 +2,12 @@
 // deployment, and prints a row. It passes if nothing has failed, and latency and sizes have stopped growing.
 // A restart hides what a process leaks, so `uptime` is the same trial without the deployments.
 
-import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
 import { type MeshSystem, meshSystem } from '../day/mesh.ts'
 import { SERVERS } from '../day/system.ts'
 import { Workload } from '../day/workload.ts'
 import { exitOnSignals, withTools } from '../harness/case.ts'
 import { each, paced } from '../harness/drive.ts'
+import { serverFlags } from '../harness/flags.ts'
 import { measured } from '../harness/statistics.ts'
 import { floor, mean, peaks, trend } from '../soak/level.ts'
 import { Stories } from '../soak/stories.ts'
@@ -212,6 +212,6 @@ function run(trial: Trial, { deploys }: { deploys: boolean }): Promise<Outcome> 
   exitOnSignals()
   const jobs = new URL('../soak/host.ts', import.meta.url)
   return withTools(trial.say, async (tools) =>
-    new Soak(trial, await meshSystem(tools, youngGenerationFlags(), jobs), deploys).run(),
+    new Soak(trial, await meshSystem(tools, serverFlags(), jobs), deploys).run(),
   )
 }

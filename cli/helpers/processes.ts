@@ -17,7 +17,7 @@ import type { ArchiveOptions } from '../../node/api/archive.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { BEAT_MS, frozenAfterMs, Silence } from '../../node/attach/silence.ts'
 import { lastHolderOf } from '../../node/peer/directory/holder-lock.ts'
-import { youngGenerationFlags } from '../../node/ports/young-generation.ts'
+import { youngGenerationFlags } from '../../node/ports/heap-flags.ts'
 import { UsageError } from './errors.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
 import type { Io } from './io.ts'
@@ -51,7 +51,7 @@ export function runWorkers(count: number, options: PlainNodeOptions, io: Io, log
     throw new UsageError(
       'this process is a worker of pm2 or node:cluster already. Set the number of processes there, and leave --processes and MESH_PROCESSES out',
     )
-  const execArgv = process.execArgv.length > 0 ? process.execArgv : [...youngGenerationFlags()]
+  const execArgv = [...youngGenerationFlags(process.execArgv), ...process.execArgv]
   cluster.setupPrimary({ execArgv, serialization: 'advanced', windowsHide: true })
   return new Primary(count, options, io, log).run()
 }

@@ -5,7 +5,7 @@
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { givenSemiSpaceMiB } from './young-generation.ts'
+import { givenSemiSpaceMiB } from './heap-flags.ts'
 
 /** Of the heap's limit, this much is for young objects only: three semi-spaces, by default of up to 64 MiB. */
 const YOUNG_BYTES = 3 * (givenSemiSpaceMiB(process.execArgv) || 64) * 2 ** 20

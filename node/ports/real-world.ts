@@ -3,10 +3,11 @@
 import { randomBytes } from 'node:crypto'
 import { totalmem } from 'node:os'
 import { performance } from 'node:perf_hooks'
-import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { getHeapStatistics } from 'node:v8'
 import type { Random } from '../../mesh/env.ts'
 import type { MemoryLimits } from '../limits/memory-budget.ts'
 import { hasHeapFor, heapLimit } from './heap.ts'
+import { fixHeapGrowth } from './heap-flags.ts'
 import type { Clock } from './ports.ts'
 import { totalUsage } from './process-usage.ts'
 import { processorTime } from './processor-time.ts'
@@ -48,16 +49,12 @@ export async function until(done: () => boolean, timeoutMs: number): Promise<boo
   return true
 }
 
-/** About what V8 chooses by itself in a small container. On a large machine it takes 300. */
-const HEAP_GROWTH_PERCENT = 70
-
 /**
  * Makes V8 collect garbage early enough for a budget that it cannot know of. This affects the whole process,
  * so it is only for a budget that the app has asked for. A heap limit within the budget has the same effect already.
  */
 export function collectWithin(budgetBytes: number): void {
-  if (realMemoryLimits().heap > budgetBytes)
-    setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`)
+  if (realMemoryLimits().heap > budgetBytes) fixHeapGrowth()
 }
 
 /** `rss` includes the workers. */
