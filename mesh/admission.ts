@@ -48,6 +48,8 @@ export class Admission {
   #admittedAs: string | undefined
   /** The description with which this boot was admitted. While it is the same object, nothing has changed. */
   #admittedFor: PeerDescription | undefined
+  /** The mesh version in which the last admission was asked for. */
+  #askedIn = 0
   /** Another boot of this peer in the registry. Its disk may be the original of this one. */
   #rival: Rival | undefined
   #wasAdmitted = false
@@ -101,7 +103,9 @@ export class Admission {
     this.#wasAdmitted ||= isKnown
     if (this.#isDoubtful && known && !isKnown) this.#rival ??= { boot: known.boot, isNewer: false }
     if (this.#rival && !this.#isOver(this.#rival, known)) return
-    if (isKnown && described === this.#admittedFor) return
+    // The head of an older release has dropped the fields that it did not know, so a rise repeats the admission.
+    const isCurrent = isKnown && state.version === this.#askedIn
+    if (isCurrent && described === this.#admittedFor) return
     const { name, store, addresses, labels, types, resources, canHost, canKeep } = described
     const entry = {
       peer: env.self,
@@ -119,7 +123,8 @@ export class Admission {
       ...(described.hasArchiveKey && { hasArchiveKey: true }),
     }
     const wanted = JSON.stringify(entry)
-    if (isKnown && this.#admittedAs === wanted) return
+    if (isCurrent && this.#admittedAs === wanted) return
+    const { version } = state
     this.#asking = true
     const { boot } = env
     // A copy that was made while its peer ran proves no boot, because it lacks later promises.
@@ -133,6 +138,7 @@ export class Admission {
         if (result.ok) {
           this.#admittedAs = wanted
           this.#admittedFor = described
+          this.#askedIn = version
           this.#boots = [boot]
           const { copied } = env
           env.copied = undefined

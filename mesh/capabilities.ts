@@ -19,6 +19,8 @@ export interface TypeEntry {
   /** `hashed`: names share shards. `dedicated`: each has its own. */
   readonly layout: 'hashed' | 'dedicated'
   readonly options: ClassOptions
+  /** The part of a name before this text is its placement key (registry/placement-keys.ts). 0.6 drops the field. */
+  readonly keySeparator?: string
 }
 
 /**
@@ -31,6 +33,10 @@ export type Forgotten = readonly [ordinal: number, block: number, endedBefore?: 
 export interface KnownType extends TypeEntry {
   /** The number of its hashed shards, if that is not the usual one. */
   readonly shards?: number
+  /** Set while its placement key changes. */
+  readonly rekeying?: Rekeying
+  /** The epoch in which its placement key last changed. Segments of lower epochs are inherited from its former shards. */
+  readonly firstEpoch?: number
   /** Where the deletions were recorded whose tombstones are gone. */
   readonly forgotten?: readonly Forgotten[]
   /** Rises when records are lost, or dropped without tombstones. */
@@ -41,6 +47,16 @@ export interface KnownType extends TypeEntry {
   readonly downgradeTo?: number
   /** The last downgrade has ended while these newer hosts had crashed. It goes on if one of them returns as it was. */
   readonly suspended?: { readonly to: number; readonly peers: readonly PeerId[] }
+}
+
+/** See registry/rekeying.ts. */
+export interface Rekeying {
+  /** The actors have to leave the journals with a lower ordinal. */
+  readonly below: number
+  /** The type's count of resets and losses when that began. */
+  readonly losses: number
+  /** The shards get no owners. */
+  readonly isPaused?: true
 }
 
 /** A pass that brings all states of a type to the shape of its class (registry/migrations.ts). */

@@ -92,6 +92,8 @@ export const GRANTS = {
     migrating: HOSTS,
     passed: HOSTS,
     downgrade: HOSTS,
+    drained: HOSTS,
+    recounted: HOSTS,
     busy: HOSTS,
     steady: HOSTS,
     notice: HOSTS,
@@ -108,6 +110,7 @@ export const GRANTS = {
 
     retire: 'head',
     rekeep: 'head',
+    rekey: 'head',
     recover: 'head',
     assign: 'head',
     compacted: 'head',

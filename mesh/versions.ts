@@ -25,6 +25,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     "reruns that compare a constructor's arguments",
     'checkpoints that name another method',
     'pools of workers',
+    'placement keys',
     'finding a volume snapshot that was put back',
     'imports and restores of states above 64 MiB',
     'restores that know transactions, and make calls wait',

@@ -37,9 +37,12 @@ export const WARNINGS = {
   HEAD_CHANGES: 'the head was lost three times within two minutes. The hand-overs of a rollout do not count',
   INCOMPATIBLE_VERSION:
     'a peer was refused because the two releases of actor-mesh have no common mesh version',
+  HOT_KEY:
+    "one [placement key](../guide/placement.md#placement-keys) has most of this peer's calls, and at least 500 a second",
   INVITE_EXPIRED: 'a peer was refused because its invite has expired',
   INVITE_USED: 'a peer was refused because its invite is used up',
   INVITE_WITHDRAWN: 'a peer was refused because its invite was withdrawn',
+  KEY_PENDING: 'a class has a new placement key, which is not in force yet. Its actors work as before',
   LONG_CALL:
     'a method has run for over 5 s and three times as long as usual, or a transaction has held an actor for over 5 s. Methods that compute in a worker, make checkpoints or wait for such a method do not count',
   LONG_MAILBOX: 'at least ten calls wait for one actor, the first of them for over 2 s',

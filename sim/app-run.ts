@@ -18,6 +18,7 @@ import { Runtime, type RuntimeInit } from '../node/runtime.ts'
 import { EPOCH, rowsOf, SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { randomHex } from '../testnet/random.ts'
 import { takeBackup } from './backup.ts'
+import { KeyChanges } from './key-changes.ts'
 import { Processes } from './processes.ts'
 import type { Shown } from './swarm/judge.ts'
 
@@ -62,6 +63,8 @@ export abstract class AppRun {
   /** Each resolves when the current process of its peer ends. */
   readonly #ends = new Map<PeerId, PromiseWithResolvers<undefined>>()
 
+  #keys: KeyChanges | undefined
+
   constructor({ random, trace, peers, limits, hasArchive, hasProcesses, ...options }: AppRunInit) {
     this.random = random
     this.peers = peers
@@ -75,7 +78,10 @@ export abstract class AppRun {
         ...(hasArchive && { canArchive: true }),
         ...this.#processes?.describe(id),
       }),
-      capabilities: (id) => this.runtimes.get(id)!.capabilities,
+      capabilities: (id) => {
+        const { capabilities } = this.runtimes.get(id)!
+        return this.#keys?.offer(id, capabilities) ?? capabilities
+      },
       onStart: (peer) => {
         const { id, driver: mesh, store, clock } = peer
         const events = { passivated: () => this.count('passivation') }
@@ -101,6 +107,16 @@ export abstract class AppRun {
   /** Whether the peer's machine was restarted or reloaded, which may bring it another release. */
   protected hasRestarted(id: PeerId): boolean {
     return this.#restarted.has(machineOf(id))
+  }
+
+  /** Plays the run under placement keys that change. */
+  async underKeys(seed: number, play: () => Promise<void>): Promise<void> {
+    this.#keys = new KeyChanges(this.mesh, seed, (kind) => this.count(kind))
+    await play()
+    const serving = (): PeerId | undefined => this.peers.find((id) => this.isServing(id))
+    await this.mesh.until('a peer serves', () => serving() !== undefined)
+    const id = serving()!
+    await this.#keys.settle(() => this.runtimes.get(id)!)
   }
 
   end(): void {

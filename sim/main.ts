@@ -66,6 +66,8 @@ function parse(argv: readonly string[]): Options {
     .addOption(modeOption('indexes', 'each seed checks indexes and the change feed'))
     .addOption(modeOption('releases', 'each seed deploys generated releases over old states'))
     .addOption(modeOption('transactions', 'each seed checks transactions beside plain calls'))
+    .addOption(modeOption('keyed-transactions', 'the same under placement keys that change'))
+    .addOption(modeOption('keyed-apps', 'indexes, workflows, connections or releases under such keys'))
     .addOption(modeOption('connections', 'each seed checks connections and intervals'))
     .addOption(modeOption('slow-links', 'each seed sends megabytes over links with rates and queues'))
     .addOption(modeOption('mesh-versions', 'each seed upgrades a mesh of 0.6, goes back, and finalizes'))

@@ -12,6 +12,8 @@ import { runSeed } from './swarm/run-seed.ts'
 import { runTransactions } from './transactions/run.ts'
 import { runWorkflows } from './workflows/run.ts'
 
+const KEYED_APPS = [runIndexes, runWorkflows, runConnections, runReleases]
+
 export const MODES = {
   random: runSeed,
   damage: (seed: number, shown: Shown = {}) => runSeed(seed, { ...shown, bias: withDamage(seed) }),
@@ -23,6 +25,10 @@ export const MODES = {
   indexes: runIndexes,
   releases: runReleases,
   transactions: runTransactions,
+  'keyed-transactions': (seed: number, shown: Shown = {}) =>
+    runTransactions(seed, { ...shown, hasKeys: true }),
+  'keyed-apps': (seed: number, shown: Shown = {}) =>
+    KEYED_APPS[Math.floor(seed / 3) % KEYED_APPS.length]!(seed, { ...shown, hasKeys: true }),
   connections: runConnections,
   'slow-links': runSlowLinks,
   'mesh-versions': runMeshVersions,

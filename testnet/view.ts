@@ -72,7 +72,10 @@ export function groupOf({ groups }: SeenMesh, type: string, name: string): Group
   const alike = groups.filter((group) => group.type === type)
   return (
     alike.find((group) => group.name === name) ??
-    alike.find(({ shard }) => shard && shard.number === shardNumberOf(actorKey(type, name), shard.of))
+    alike.find(
+      ({ shard, placementKey }) =>
+        shard && shard.number === shardNumberOf(actorKey(type, name), shard.of, placementKey?.before),
+    )
   )
 }
 

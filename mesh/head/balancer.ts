@@ -14,6 +14,7 @@ import type { MeshParts } from '../parts.ts'
 import type { Places } from '../placement/hosts.ts'
 import { chooseMoves } from '../placement/rebalance.ts'
 import { RecentLoad } from '../placement/recent-load.ts'
+import { groupOf } from '../registry/placement-keys.ts'
 import type { JournalEntry, MoveCommand, RegistryState, ShardEntry } from '../registry/types.ts'
 import type { Head } from './head.ts'
 import { hostedShardOf } from './owner-plan.ts'
@@ -59,17 +60,27 @@ export class Balancer {
       .filter(({ status, busyThreads }) => status.kind === 'moving' && !busyThreads).length
     const { places } = plan.owners(state)
     this.#recentLoad.note(places.open, env.now)
-    // Shards that must follow the head move even if rebalancing is off, one at a time.
+    // Shards that must follow the head or their group move even if rebalancing is off, one at a time.
     const most = Math.max(1, rebalanceMoves) - moving - this.#countSuggested(state, places)
     if (most <= 0) return []
-    const shards = [...state.shards.values()].flatMap((entry) =>
-      (rebalanceMoves > 0 || hasToFollow(entry.options)) &&
-      entry.owner !== null &&
-      entry.status.kind === 'running' &&
-      !this.#suggested.has(entry.key)
-        ? { shard: hostedShardOf(entry), owner: entry.owner }
-        : [],
+    const isUnsettled = ({ key, status }: ShardEntry): boolean =>
+      status.kind === 'moving' || this.#suggested.has(key)
+    const unsettledGroups = new Set(
+      state.shards
+        .values()
+        .filter(isUnsettled)
+        .map(({ key }) => groupOf(state.shards, key)),
     )
+    const shards = [...state.shards.values()].flatMap((entry) => {
+      const group = groupOf(state.shards, entry.key)
+      const isConsidered =
+        group === undefined
+          ? (rebalanceMoves > 0 || hasToFollow(entry.options)) && !isUnsettled(entry)
+          : !unsettledGroups.has(group)
+      return isConsidered && entry.owner !== null
+        ? { shard: hostedShardOf(entry), owner: entry.owner, group }
+        : []
+    })
     const moves = chooseMoves({
       places,
       shards,

@@ -3,8 +3,10 @@
 import { type ActorKey, type BootId, machineOf, type PeerId, peerOfBoot } from '../ids.ts'
 import { type HostCandidate, type HostedShard, Places } from '../placement/replicas.ts'
 import { neededVersion } from '../registry/owners.ts'
+import { companionsOf } from '../registry/placement-keys.ts'
+import { awaitsSwitch } from '../registry/rekeying.ts'
 import { occupantOf } from '../registry/shard-table.ts'
-import { asPlacedNext } from '../registry/shards.ts'
+import { asPlacedNext, freshShard } from '../registry/shards.ts'
 import type { RegistryState, ShardEntry } from '../registry/types.ts'
 
 export const hostedShardOf = (shard: ShardEntry): HostedShard => ({
@@ -19,6 +21,8 @@ export class OwnerPlan {
   readonly #candidates: () => readonly HostCandidate[]
   readonly #holders: (shard: ShardEntry) => readonly PeerId[]
   #made: Places | undefined
+  /** The owners that this plan has chosen. */
+  readonly #chosen = new Map<ActorKey, BootId>()
 
   constructor(
     state: RegistryState,
@@ -70,13 +74,35 @@ export class OwnerPlan {
     const to = this.#target(shard)
     if (shard.owner !== null && to) places.callBack(occupantOf(shard), shard.owner, to)
     if (shard.owner !== null) places.withdraw(occupantOf(shard), shard.owner)
+    if (awaitsSwitch(this.#state, shard)) return undefined
     // The target of its move, unless the shard cannot live there.
-    const owner =
-      to && places.allows(asked, to)
-        ? to
-        : places.choose(asked, this.#holders(shard), undefined, this.#homeOf(shard))?.candidate.boot
-    if (owner !== undefined) places.settle(asked, owner)
+    const owner = to && places.allows(asked, to) ? to : this.#choose(shard, asked)
+    if (owner === undefined) return undefined
+    places.settle(asked, owner)
+    this.#chosen.set(shard.key, owner)
     return owner
+  }
+
+  /** The host of the shard's group. The first shard of a group chooses for all the others [group-moves-together]. */
+  #choose(shard: ShardEntry, asked: HostedShard): BootId | undefined {
+    const { places } = this
+    const state = this.#state
+    const companions = companionsOf(state.shards, shard.key).map(
+      (key) => state.shards.get(key) ?? freshShard(state, key)!,
+    )
+    const hosts = new Set(companions.map((each) => this.#nextHostOf(each, shard.owner)))
+    const joined = places.open.find(
+      ({ candidate: { boot } }) => hosts.has(boot) && places.allows(asked, boot),
+    )
+    const others = companions.map((each) => hostedShardOf(asPlacedNext(state, each)))
+    const place = joined ?? places.choose(asked, this.#holders(shard), undefined, this.#homeOf(shard), others)
+    return place?.candidate.boot
+  }
+
+  /** Where the shard is about to be, unless that is still open, or it stays at `former`, which may be lost. */
+  #nextHostOf(shard: ShardEntry, former: BootId | null): BootId | null | undefined {
+    const stays = shard.status.kind === 'running' && shard.owner !== former
+    return this.#chosen.get(shard.key) ?? (stays ? shard.owner : this.#target(shard))
   }
 
   /** The machine of the shard's owner, if that has several processes. A machine with one gets no preference when it returns. */

@@ -40,6 +40,7 @@ import { sameClass } from '../registry/class.ts'
 import { isBeforeErasure } from '../registry/erasure.ts'
 import type { Follower } from '../registry/follower.ts'
 import { journalsOf } from '../registry/recover.ts'
+import { isBeforeRekeying } from '../registry/rekeying.ts'
 import { addCount } from '../registry/segment-lists.ts'
 import type { JournalEntry, PeerEntry, RegistryState, ShardEntry } from '../registry/types.ts'
 import { hostedShardOf, OwnerPlan } from './owner-plan.ts'
@@ -300,7 +301,9 @@ export class Plan {
       host,
       head: this.#env.self,
     })
-    const hasToGo = isBeforeErasure(state, journal)
+    const hasToGo =
+      (isBeforeErasure(state, journal) && 'an erasure has begun') ||
+      (isBeforeRekeying(state, journal) && 'a placement key changes')
     if (reason === false && !hasToGo) return false
     // A set that survives fewer losses than the current one is no improvement, so wait until there is a replacement. A
     // replica that is leaving does not count as a copy any more, and waits for this.
@@ -316,7 +319,7 @@ export class Plan {
       losses(next) <
       Math.min(losses(journal.replicas), spreads ? tolerance(journal.class.replicas) : Infinity)
     const same = areSameReplicas(next, journal.replicas)
-    if (hasToGo && next.length > 0 && !worse) return 'an erasure has begun'
+    if (hasToGo && next.length > 0 && !worse) return hasToGo
     return next.length === 0 || worse || same ? false : reason
   }
 

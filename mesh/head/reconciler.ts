@@ -28,6 +28,7 @@ import type { Candidate } from './candidate.ts'
 import { CutOffHosts } from './cut-off.ts'
 import { mayLead } from './election.ts'
 import type { Head } from './head.ts'
+import { KeyChanges } from './key-changes.ts'
 import { lossRefusal } from './loss.ts'
 import type { OwnerPlan } from './owner-plan.ts'
 import { Recovery, type WaitingRecovery } from './recovery.ts'
@@ -59,6 +60,7 @@ export class Reconciler {
   readonly #cutOff: CutOffHosts
   readonly #absentees: Absentees
   readonly #rollOut: RollOut
+  readonly #keyChanges: KeyChanges
   readonly #askedToRoll = new Map<LogKey, number>()
   /**
    * Journals that a replica has sealed. If a recovery is called off, such a journal is rolled. Otherwise an idle host
@@ -82,6 +84,7 @@ export class Reconciler {
     this.#balancer = new Balancer({ ...parts, rollOut: this.#rollOut })
     this.#cutOff = new CutOffHosts(parts)
     this.#absentees = new Absentees(parts)
+    this.#keyChanges = new KeyChanges(parts)
   }
 
   /** The registry or the view has changed, so everything is checked. */
@@ -236,6 +239,7 @@ export class Reconciler {
     this.#checkedAt = env.now
     this.#rollOut.observe(state)
     this.#recoverLostBoots(state)
+    for (const command of this.#keyChanges.due(state)) this.#issue(`rekey ${command.type}`, command)
     this.#assignUnassigned(state)
     this.#moveMisplaced(state)
     this.#leaveWrongClocks(state)

@@ -131,16 +131,23 @@ export class Places {
   /**
    * The best owner for a shard [owner-preference-order], [owner-meets-constraints]. The shard must not be counted at
    * any place that `may` be chosen. `prefer` has the machines with its journal, and `home` is that of its last owner.
+   * `companions` will follow the shard, so their demands count too, as far as any place meets them.
    */
   choose(
     shard: HostedShard,
     prefer: readonly PeerId[] = [],
     may: (place: HostSlot) => boolean = () => true,
     home?: PeerId,
+    companions: readonly HostedShard[] = [],
   ): HostSlot | undefined {
     const able = this.#suitableFor(shard).filter((place) => may(place) && this.#hasRoom(place, shard))
     const onTime = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0))
-    const steady = smallest(withOldestClass(shard.type, onTime), ({ candidate }) => (candidate.shaky ? 1 : 0))
+    const forAll = smallest(
+      onTime,
+      ({ candidate }) => companions.filter((each) => !suits(candidate, each)).length,
+    )
+    const oldest = [shard, ...companions].reduce((left, { type }) => withOldestClass(type, left), forAll)
+    const steady = smallest(oldest, ({ candidate }) => (candidate.shaky ? 1 : 0))
     const nearness = ({ candidate }: HostSlot): number => {
       const machine = machineOf(candidate.peer)
       return machine === home ? HOME : prefer.includes(machine) ? WITH_JOURNAL : FAR

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
+import { actorKey, bootId, peerId, peerOfBoot, shardKey } from '../ids.ts'
 import { chooseMoves, type Move } from './rebalance.ts'
 import { type HostedShard, Places } from './replicas.ts'
 import {
@@ -220,4 +220,39 @@ test('nothing is sent to a peer that has just come', () => {
   const places = () => new Places(candidatesOf(town.peers, town.owners))
   expect(chooseMoves({ ...request, places: places(), steady: new Set([town.peers[0]!.boot]) })).toEqual([])
   expect(chooseMoves({ ...request, places: places(), steady: new Set([town.peers[1]!.boot]) }).length).toBe(3)
+})
+
+test('[group-moves-together] [moves-converge] groups of any size are reunited, and then spread until the moves end', async () => {
+  const anyGroups = fc.array(fc.array(fc.nat(3), { minLength: 1, maxLength: 9 }), { maxLength: 8 })
+  const types = Array.from({ length: 9 }, (_, n) => `T${n}`)
+  const able = { types, canHost: true, capabilities: {}, hasWrongClock: false }
+  const anyHosts = fc.tuple(
+    ...['p0', 'p1', 'p2', 'p3'].map((name) => steady(name).map((peer): Peer => ({ ...peer, ...able }))),
+  )
+  await fc.assert(
+    fc.property(anyHosts, anyGroups, (hosts, groups) => {
+      const shards = groups.flatMap((owners, group) =>
+        owners.map((at, n) => ({
+          shard: { key: shardKey(types[n]!, group), type: types[n]!, labels: {} },
+          owner: hosts[at]!.boot,
+          group,
+        })),
+      )
+      for (let round = 0; ; round++) {
+        expect(round).toBeLessThan(100)
+        const owners: Owners = new Map(shards.map((each) => [each.shard.key, each]))
+        const places = new Places(candidatesOf(hosts, owners))
+        const steady = new Set(hosts.map(({ boot }) => boot))
+        const moves = chooseMoves({ places, shards, steady, swings: new Map(), most: 3, pinnedOnly: false })
+        if (moves.length === 0) break
+        for (const { shard: key, to } of moves) {
+          const { group, owner } = shards.find(({ shard }) => shard.key === key)!
+          for (const each of shards) if (each.group === group && each.owner === owner) each.owner = to
+        }
+      }
+      for (const members of Map.groupBy(shards, ({ group }) => group).values())
+        expect(new Set(members.map(({ owner }) => owner)).size).toBe(1)
+    }),
+    { seed: 7, numRuns: 200 },
+  )
 })

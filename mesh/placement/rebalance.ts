@@ -3,14 +3,15 @@
 //
 // - [move-needs-reason] A move is proposed only for one of these reasons, tried in this order:
 //   1. the shard is pinned to the head and lives elsewhere;
-//   2. it has busy workers, and the move evens those out [workers-spread], [imbalance-must-last];
-//   3. it has only idle workers, and its owner has more shards of their type for each core, by more than the margin;
-//   4. it has no workers, and its owner has more such shards than the target, by more than the margin.
-//   Reasons 2 to 4 move no pinned shard. If states would migrate, the owner also has to be far busier than the mean.
+//   2. its group is split, and a host can take all of it without a migration [group-moves-together];
+//   3. it has busy workers, and the move evens those out [workers-spread], [imbalance-must-last];
+//   4. it has only idle workers, and its owner has more shards of their type for each core, by more than the margin;
+//   5. it has no workers, and its owner has more such shards than the target, by more than the margin.
+//   Reasons 3 to 5 move no pinned shard. If states would migrate, the owner also has to be far busier than the mean.
 // - [moves-converge] With a fixed set of peers, rebalancing terminates. The potential has a number for each reason: the
-//   pinned shards off the head, and three sums of squared loads, of which those of workers are divided by the cores. A move
-//   lowers the number of its reason, and leaves the earlier ones alone: a² + b² shrinks when a shard goes from a to
-//   b ≤ a - 2. The numbers have finitely many values, so they cannot fall for ever in lexicographic order.
+//   pinned shards off the head, the shards apart from their groups, and three sums of squared loads, of which those of workers are divided by the cores. A move
+//   lowers the number of its reason, and leaves the earlier ones alone: a² + b² shrinks when n shards go from a to
+//   b < a - n. The numbers have finitely many values, so they cannot fall for ever in lexicographic order.
 // - [moves-keep-constraints] No move breaks a rule of placement [owner-meets-constraints]: resources are counted at both
 //   owners while one is under way. Otherwise two moves overload one host.
 
@@ -34,6 +35,8 @@ const MARGIN_SHARE = 0.2
 export interface Settled {
   readonly shard: HostedShard
   readonly owner: BootId
+  /** Set if its type has a placement key. The shards of a group at one owner move as one. */
+  readonly group?: number | undefined
 }
 
 export interface Move {
@@ -50,7 +53,7 @@ export interface RebalanceRequest {
   /** A boot without an entry has always had its present number of busy workers. */
   readonly swings: ReadonlyMap<BootId, Swing>
   readonly most: number
-  /** Moves only shards that are pinned to the head. */
+  /** Moves only for the reasons 1 and 2. */
   readonly pinnedOnly: boolean
 }
 
@@ -63,13 +66,17 @@ export function chooseMoves(request: RebalanceRequest): Move[] {
     const rest = { ...request, shards }
     const found =
       offTheHead(rest) ??
+      apartFromGroup(rest) ??
       (pinnedOnly
         ? undefined
         : (bestMove(rest, gainInWorkers(rest)) ?? bestMove(rest, gainInShards) ?? overload(rest)))
     if (!found) break
-    const { shard, owner, to } = found
-    places.send(shard, owner, to)
-    moved.add(shard.key)
+    const { shard, owner, group, to } = found
+    const members = group === undefined ? [found] : shards.filter((each) => each.group === group)
+    for (const each of members) {
+      if (each.owner === owner) places.send(each.shard, owner, to)
+      moved.add(each.shard.key)
+    }
     moves.push({ shard: shard.key, to })
   }
   return moves
@@ -89,10 +96,34 @@ function offTheHead({ places, shards, steady }: RebalanceRequest): FoundMove {
   return undefined
 }
 
+const groupsIn = (shards: readonly Settled[]): ReadonlyMap<number | undefined, readonly Settled[]> =>
+  Map.groupBy(
+    shards.filter(({ group }) => group !== undefined),
+    ({ group }) => group,
+  )
+
+/** Reason 2: to the host that has the most of the group already. */
+function apartFromGroup({ places, shards, steady }: RebalanceRequest): FoundMove {
+  const targets = places.open.filter(
+    ({ candidate }) => steady.has(candidate.boot) && !candidate.hasWrongClock,
+  )
+  for (const members of groupsIn(shards).values()) {
+    if (members.every(({ owner }) => owner === members[0]!.owner)) continue
+    const strays = (to: HostSlot) => members.filter(({ owner }) => owner !== to.candidate.boot)
+    const [to] = targets
+      .filter((to) =>
+        strays(to).every(({ shard, owner }) => mayGo(places, shard, places.at(owner)!, to, Infinity)),
+      )
+      .sort((a, b) => strays(a).length - strays(b).length)
+    if (to) return { ...strays(to)[0]!, to: to.candidate.boot }
+  }
+  return undefined
+}
+
 /** By how much a move of the shard would even out the load; 0 or less if it is no reason for one. */
 type Gain = (shard: HostedShard, from: HostSlot, to: HostSlot) => number
 
-/** Reason 2. Compares the owner at its idlest with the target at its busiest [imbalance-must-last]. */
+/** Reason 3. Compares the owner at its idlest with the target at its busiest [imbalance-must-last]. */
 const gainInWorkers =
   ({ swings }: RebalanceRequest): Gain =>
   (shard, from, to) => {
@@ -102,7 +133,7 @@ const gainInWorkers =
     return workersPerCore(from, shard, -1, -below) - workersPerCore(to, shard, 1, above)
   }
 
-/** Reason 3. */
+/** Reason 4. */
 const gainInShards: Gain = (shard, from, to) =>
   shard.busyThreads ? 0 : (1 - MARGIN_SHARE) * shardsPerCore(from, shard, -1) - shardsPerCore(to, shard, 1)
 
@@ -131,7 +162,7 @@ const mayGo = (places: Places, shard: HostedShard, from: HostSlot, to: HostSlot,
   places.allows(shard, to.candidate.boot) &&
   (from.occupancy.load > busiest || !isMigrated(shard, from, to))
 
-/** Reason 4: from the busiest to the least busy, where anything can be moved between the two. */
+/** Reason 5: from the busiest to the least busy, where anything can be moved between the two. */
 function overload({ places, shards, steady }: RebalanceRequest): FoundMove {
   const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
   const total = open.reduce((sum, { occupancy }) => sum + occupancy.plainLoad, 0)
@@ -140,16 +171,18 @@ function overload({ places, shards, steady }: RebalanceRequest): FoundMove {
   const byLoad = open.toSorted((a, b) => a.occupancy.plainLoad - b.occupancy.plainLoad)
   for (const from of byLoad.toReversed())
     for (const to of byLoad) {
-      if (from.occupancy.plainLoad - to.occupancy.plainLoad <= margin) break
+      const gap = from.occupancy.plainLoad - to.occupancy.plainLoad
+      if (gap <= margin) break
       if (!steady.has(to.candidate.boot)) continue
-      const { boot } = from.candidate
-      const found = nearest(
-        shards.filter(
-          ({ shard, owner }) =>
-            owner === boot && shard.busyThreads === undefined && mayGo(places, shard, from, to, busiest),
-        ),
-        to,
+      const here = shards.filter(
+        ({ shard, owner }) => owner === from.candidate.boot && shard.busyThreads === undefined,
       )
+      const groups = groupsIn(here)
+      const isMovable = (settled: Settled): boolean => {
+        const together = groups.get(settled.group) ?? [settled]
+        return together.length < gap && together.every(({ shard }) => mayGo(places, shard, from, to, busiest))
+      }
+      const found = nearest(here.filter(isMovable), to)
       if (found) return { ...found, to: to.candidate.boot }
     }
   return undefined

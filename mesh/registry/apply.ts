@@ -29,10 +29,12 @@ import { applyVersionStep, riseIfMarked } from './finalization.ts'
 import { forget, noteWritten } from './forgotten.ts'
 import { awaitsOlderClass, downgrade, passed, resumeDowngrades } from './migrations.ts'
 import { noteOldWork } from './old-work.ts'
-import { moveIn, needsOwner } from './owners.ts'
+import { canMoveIn, moveIn, needsOwner } from './owners.ts'
 import { refusalOf } from './permissions.ts'
+import { companionsOf } from './placement-keys.ts'
 import { tried, trying } from './poison-checks.ts'
 import { giveUp, settleRecovery } from './recover.ts'
+import { drained, recounted, rekey } from './rekeying.ts'
 import { HOSTS, isAmong, withinRole } from './roles.ts'
 import { sharing } from './segment-lists.ts'
 import {
@@ -171,6 +173,12 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return passed(table, command)
     case 'downgrade':
       return downgrade(table, command)
+    case 'rekey':
+      return rekey(table, command)
+    case 'drained':
+      return drained(table, command)
+    case 'recounted':
+      return recounted(table, command)
     case 'busy':
       return busy(table, command)
     case 'steady':
@@ -371,8 +379,15 @@ function move(table: RegistryTable, { shard: key, epoch, to }: Command & { kind:
   if (!shard) return reject('unknown-actor', `${key} does not exist`)
   if (shard.epoch !== epoch || shard.owner === null)
     return reject('stale-epoch', `${key} has moved meanwhile`)
-  if (shard.status.kind === 'running')
-    table.shards.set(key, { ...shard, status: { kind: 'moving', ...(to ? { to } : {}) } })
+  if (shard.status.kind !== 'running') return done
+  const target = to && table.peers.get(to)?.boot
+  const comesAlong = (other: ShardEntry | undefined): other is ShardEntry =>
+    other?.owner === shard.owner &&
+    other.status.kind === 'running' &&
+    (target === undefined || canMoveIn(table, target, other))
+  const companions = companionsOf(table.shards, key).map((each) => table.shards.get(each)) // [group-moves-together]
+  for (const each of [shard, ...companions.filter(comesAlong)])
+    table.shards.set(each.key, { ...each, status: { kind: 'moving', ...(to ? { to } : {}) } })
   return done
 }
 

@@ -6,6 +6,7 @@ import { hasLabels } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
 import { Occupancy } from '../placement/occupancy.ts'
 import { followOwner } from './migrations.ts'
+import { awaitsSwitch, isPausedForKey } from './rekeying.ts'
 import { occupantOf } from './shard-table.ts'
 import type { RegistryTable } from './state.ts'
 import type { PeerEntry, RegistryState, ShardEntry } from './types.ts'
@@ -27,7 +28,7 @@ export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): num
  * [owner-can-read-state].
  */
 export function canMoveIn(state: RegistryState, boot: BootId, shard: ShardEntry): boolean {
-  if (!hasClassFor(state, boot, shard)) return false
+  if (!hasClassFor(state, boot, shard) || awaitsSwitch(state, shard)) return false
   const peer = ablePeer(state, boot)!
   if (state.oldRules?.mayOwn(state, peer, shard) === false) return false
   return hasRoom(occupantOf(shard), peer.resources, state.shards.at(boot))
@@ -78,7 +79,8 @@ function ownedBy(state: RegistryState, shard: ShardEntry, owner: BootId): ShardE
   // The shard's first record will have the owner's class version [owner-can-read-state].
   const { version: _, ...fresh } = shard
   const version = versionAt(ablePeer(state, owner)!, typeOfActor(shard.key))
-  return { ...fresh, owner, ...(version > 0 && { version }) }
+  const status = isPausedForKey(state, shard.key) ? ({ kind: 'moving' } as const) : shard.status
+  return { ...fresh, owner, status, ...(version > 0 && { version }) }
 }
 
 export const needsOwner = ({ owner }: ShardEntry): boolean => owner === null

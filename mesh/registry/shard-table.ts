@@ -6,8 +6,12 @@ import type { KnownType } from '../capabilities.ts'
 import { type ActorKey, type BootId, isHashed, type LogKey, shardKey, typeOfActor } from '../ids.ts'
 import { hash53 } from '../placement/hash.ts'
 import { Occupancy, type Occupant } from '../placement/occupancy.ts'
+import { placementKeyOf } from './placement-keys.ts'
 import { addCount, difference } from './segment-lists.ts'
 import type { AlikeActors, Segment, ShardEntry, Shards } from './types.ts'
+
+/** A broken release can make every actor fail. A few notices per shard are enough. */
+export const MAX_NOTICES = 16
 
 export function occupantOf(shard: ShardEntry): Occupant {
   const { key, options, vacancy, busyThreads = 0 } = shard
@@ -18,7 +22,8 @@ export function occupantOf(shard: ShardEntry): Occupant {
   return { type, ...(placement && { placement }), ...(hasWorkers && { busyThreads }) }
 }
 
-export const shardNumberOf = (actor: ActorKey, shards: number): number => hash53(actor) % shards
+export const shardNumberOf = (actor: ActorKey, shards: number, keySeparator?: string): number =>
+  hash53(keySeparator === undefined ? actor : placementKeyOf(actor, keySeparator)) % shards
 
 /** About how many actors the shard has. */
 export const sizeOf = ({ key, census, vacancy }: ShardEntry): number =>
@@ -75,7 +80,7 @@ export class ShardTable extends Map<ActorKey, ShardEntry> implements Shards {
     const known = this.types.get(type)
     if (isHashed(actor) || known?.layout !== 'hashed') return actor
     const keys = this.#keys.get(type) ?? this.#keys.set(type, []).get(type)!
-    const number = shardNumberOf(actor, known.shards ?? this.perType)
+    const number = shardNumberOf(actor, known.shards ?? this.perType, known.keySeparator)
     keys[number] ??= shardKey(type, number)
     return keys[number]
   }

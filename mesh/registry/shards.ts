@@ -3,7 +3,8 @@
 // A type has its shards from the admission of its first host. Names are hashed over them. If the actors of a type have to
 // be placed one by one, each name is the key of a dedicated shard. A shard gets its row and an owner at its first use.
 //
-// - [shard-never-changes] While a type has a shard in use, each of its names belongs to the same shard.
+// - [shard-never-changes] While a type has a shard in use, each of its names belongs to the same shard. Only a
+//   change of its placement key replaces all its shards at once (rekeying.ts).
 // - [epoch-never-repeats] A shard never has the same epoch twice, not even after it was dropped.
 // - [options-follow-class] All shards of a type get the options on which the classes of its live hosts agree. A shard
 //   adopts them only when it is reassigned, because its records are in journals of the replicas that its options name.
@@ -16,13 +17,13 @@ import { erasable } from './erasure.ts'
 import { forget } from './forgotten.ts'
 import { endDowngrades, shardsOfType } from './migrations.ts'
 import { canMoveIn, moveIn } from './owners.ts'
+import { dueStep, isOfFormerKey, KEYS_SINCE, switchKey } from './rekeying.ts'
+import { MAX_NOTICES } from './shard-table.ts'
 import type { RegistryTable } from './state.ts'
 import type { CommandOf, CommandResult, PeerEntry, RegistryState, ShardEntry } from './types.ts'
 
 /** More than a host can hold. A census stops there, so that the sum over all shards stays a safe integer. */
 const MAX_COUNTED = 2 ** 32
-/** A broken release can make every actor fail. A few notices per shard are enough. */
-export const MAX_NOTICES = 16
 
 /**
  * A type of workers has this many times the usual shards. So its few names hardly ever share one, and each is placed by
@@ -50,8 +51,14 @@ export function whyClassesConflict(
   state: RegistryState,
   { capabilities = {} }: Pick<PeerEntry, 'capabilities'>,
 ): string | undefined {
-  for (const [type, { layout }] of Object.entries(capabilities))
-    if (layout !== 'hashed' && shardsOfType(state, type).some(({ key }) => isHashed(key)))
+  for (const [type, { layout, keySeparator }] of Object.entries(capabilities))
+    if (
+      keySeparator !== undefined &&
+      state.version >= KEYS_SINCE &&
+      shardsOfType(state, type).some(({ key }) => !isHashed(key))
+    )
+      return `the actors of the type ${type} have had resources, and are placed one by one. So a class with a placementKey needs another actorName`
+    else if (layout !== 'hashed' && shardsOfType(state, type).some(({ key }) => isHashed(key)))
       return `the actors of the type ${type} have their shards in this mesh, so a class that adds resources needs another actorName. If you need none of these actors, or all are deleted: start all hosts without the class, run "mesh actors delete --all" for that type, or node.admin.actors.deleteAll, and then add the new class`
   return undefined
 }
@@ -71,7 +78,8 @@ export function followClasses(table: RegistryTable): void {
     const staysDedicated = layout === 'hashed' && used.some(({ key }) => !isHashed(key)) // [shard-never-changes]
     const { shards: countInUse, ...rest } = known ?? { layout, options }
     const countForClass = options.isolated && layout === 'hashed' ? WORKER_SHARDS_FACTOR * perType : undefined
-    const shards = used.length > 0 ? countInUse : countForClass // [shard-never-changes]
+    // All types with a placement key have the usual number, so that a key has one group.
+    const shards = used.length > 0 || known?.keySeparator !== undefined ? countInUse : countForClass // [shard-never-changes]
     const next: KnownType = {
       ...rest,
       layout: staysDedicated ? 'dedicated' : layout,
@@ -88,6 +96,9 @@ export function followClasses(table: RegistryTable): void {
         table.shards.set(shard.key, { ...shard, status: { kind: 'moving', to: peerOfBoot(shard.owner) } })
     }
   }
+  // A type without shards gets its key at once. A call could otherwise use a shard before the head has taken that step.
+  for (const [type, { rekeying }] of types)
+    if (rekeying === undefined && dueStep(table, type) === 'switch') switchKey(table, type)
 }
 
 const optionsOf = ({ shards }: RegistryState, key: ActorKey): ClassOptions =>
@@ -198,12 +209,14 @@ export function counted(table: RegistryTable, { shards }: CommandOf<'counted'>):
     )
     const [epoch] = tally
     if (shard === undefined || !epochs.has(epoch)) continue
+    if (isOfFormerKey(table, key, epoch)) continue // [inherited-segments-are-unsorted]
     const { count = 0, tallies = [] } = shard.census ?? {}
     const [, createdBefore = 0, deletedBefore = 0] = tallies.find(([each]) => each === epoch) ?? []
     const created = Math.min(MAX_COUNTED, Math.max(createdBefore, tally[1]))
     const deleted = Math.min(MAX_COUNTED, Math.max(deletedBefore, tally[2]))
     const others = tallies.filter(([each]) => each !== epoch && epochs.has(each))
     const census = {
+      ...shard.census,
       count: count + (created - createdBefore) - (deleted - deletedBefore),
       tallies: [...others, [epoch, created, deleted] as const],
     }

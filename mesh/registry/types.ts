@@ -154,14 +154,18 @@ export interface ShardEntry {
   readonly poisonChecks?: readonly PoisonCheck[] | undefined
   /** The newest few notices. Informational only: the log is authoritative. */
   readonly notices?: readonly Notice[]
-  /** `moving`: the owner is handing over the shard, which then gets a new owner. */
-  readonly status: { readonly kind: 'running' } | { readonly kind: 'moving'; readonly to?: PeerId }
+  /** `moving`: the owner is handing over the shard, which then gets a new owner. `isDrained`: [paused-shards-leave-together]. */
+  readonly status:
+    | { readonly kind: 'running' }
+    | { readonly kind: 'moving'; readonly to?: PeerId; readonly isDrained?: true }
 }
 
 export interface Census {
   readonly count: number
   /** The newest tally of this epoch, and of each with a segment that is not surveyed. */
   readonly tallies: readonly ShardTally[]
+  /** The part of `count` that stands for the inherited actors, until they are counted [inherited-segments-are-unsorted]. */
+  readonly estimate?: number
 }
 
 /** Running totals of a shard's actors in one epoch. */
@@ -536,6 +540,20 @@ export type Command =
   | { readonly kind: 'passed'; readonly type: string; readonly migration: Migration }
   /** The states of a type are to get that older version. Without `to`, they follow its class again. */
   | { readonly kind: 'downgrade'; readonly type: string; readonly to?: number }
+  /** A step by which a type changes its placement key: rekeying.ts. */
+  | {
+      readonly kind: 'rekey'
+      readonly type: string
+      readonly step: 'begin' | 'pause' | 'switch' | 'resume' | 'cancel'
+    }
+  /** These shards of a paused type have no running calls of their own any more. */
+  | { readonly kind: 'drained'; readonly boot: BootId; readonly shards: readonly ShardEpoch[] }
+  /** How many actors these shards have inherited in the epoch `firstEpoch`. */
+  | {
+      readonly kind: 'recounted'
+      readonly firstEpoch: number
+      readonly shards: readonly { readonly shard: ActorKey; readonly count: number }[]
+    }
   /** These shards have run for a while, so earlier crashes no longer count. */
   | { readonly kind: 'steady'; readonly boot: BootId; readonly shards: readonly ShardEpoch[] }
   /** Sets {@link ShardEntry.busyThreads}. */

@@ -115,6 +115,11 @@ export interface ActorOptions {
    * much left, and waits if there is none. It holds them until it is deleted. Each peer offers its cores as `cpu`.
    */
   readonly resources?: Readonly<Record<string, number>> | undefined
+  /**
+   * Actors whose names agree up to this separator live on one host, also across classes with this option. So their calls and
+   * transactions take no hop. With `{ before: ':' }`, the key of `acme:ada` is `acme`, and so is that of `acme`.
+   */
+  readonly placementKey?: { readonly before: string } | undefined
   /** `'head'`: lives on the peer that leads the mesh, and follows when that changes. Default: anywhere. */
   readonly owner?: 'head' | Inferred | undefined
   /**

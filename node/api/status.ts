@@ -58,6 +58,8 @@ export interface ActorStatus {
 export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'unsaved'> {
   /** For a shard: its number, and how many shards a type can have. */
   readonly shard?: { readonly number: number; readonly of: number }
+  /** For a shard: the option of its class, once that is in force. */
+  readonly placementKey?: { readonly before: string }
   /** How many actors it has. The count may be a second behind. */
   readonly count: number
   /** For one actor: it has a dedicated shard, or is halted, failing, stopped or quarantined. */

@@ -9,6 +9,7 @@ import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-tab
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import { type ActorKey, type LogKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { invariant } from '../../mesh/invariant.ts'
+import { companionsOf } from '../../mesh/registry/placement-keys.ts'
 import type { ActorClass, ActorClasses, ActorContext, AnyRef, DeactivateReason, RefOf } from '../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -20,7 +21,7 @@ import { checkOptions, FLAG } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
 import type { Services } from '../api/services.ts'
 import type { ActorStatus } from '../api/status.ts'
-import { Fenced, type MeshHandle, nodeClosed } from '../driver/mesh-handle.ts'
+import { Fenced, type MeshHandle, nodeClosed, registryOf } from '../driver/mesh-handle.ts'
 import { Parcels } from '../driver/parcels.ts'
 import { defaultLimits, type RuntimeLimits } from '../limits/runtime-limits.ts'
 import type { Clock } from '../ports/ports.ts'
@@ -487,8 +488,10 @@ export class Kernel {
       if (this.#closed) return
       this.parts.inventories.headStart(journal, this.#types).catch(() => {}) // Loading an actor reports the same error.
     })
-    this.#mesh.onSuggestedMove(
-      (actor) => this.#modules.every((module) => module.mayMove?.(actor) ?? true) && this.host.mayMove(actor),
+    this.#mesh.onSuggestedMove((shard) =>
+      [shard, ...companionsOf(registryOf(this.#mesh).shards, shard)].every(
+        (each) => this.#modules.every((module) => module.mayMove?.(each) ?? true) && this.host.mayMove(each),
+      ),
     )
     this.#mesh.onWay((peer, way) => this.client.wayChanged(peer, way))
     this.#mesh.onCutOff(() => this.client.letGo())

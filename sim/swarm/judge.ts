@@ -36,6 +36,8 @@ export interface Shown {
    * full, and the run may be another one.
    */
   readonly stacks?: boolean
+  /** Gives the app's types placement keys, which change during the run (key-changes.ts). */
+  readonly hasKeys?: boolean
 }
 
 interface Run {
@@ -46,6 +48,7 @@ interface Run {
   readonly availability?: Availability | undefined
   /** All violations of safety. */
   wrong(): readonly string[]
+  underKeys?(seed: number, play: () => Promise<void>): Promise<void>
   /** Ends every process. */
   end(): void
 }
@@ -69,7 +72,7 @@ export async function judge(
   const { stackTraceLimit } = Error
   if (!options.stacks) Error.stackTraceLimit = 0
   try {
-    await play()
+    await (options.hasKeys && run.underKeys ? run.underKeys(seed, play) : play())
   } catch (error) {
     thrown.push({ error })
   } finally {

@@ -57,6 +57,7 @@ import {
 } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
 import { LARGE_BYTES } from '../../../mesh/large-messages.ts'
+import { isOfFormerKey } from '../../../mesh/registry/rekeying.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import { callEnded } from '../../api/channels.ts'
 import { type Executed, hasCode, MeshError } from '../../api/errors.ts'
@@ -499,10 +500,16 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
   }
 
   /** False after a planned move: a boot that has handed everything over is not `dead`, but gone [planned-move-is-free]. */
-  #wasLost({ boot, restarts, isSentBack, framesThatMayRun }: SentAttempt, shard: ShardTenure): boolean {
+  #wasLost(
+    { boot, epoch, restarts, isSentBack, framesThatMayRun }: SentAttempt,
+    shard: ShardTenure,
+  ): boolean {
     if (framesThatMayRun === 0) return false
-    if (shard.restarts !== restarts) return true
-    return !isSentBack && this.#services.mesh.registry?.boots.get(boot)?.status === 'dead'
+    const { registry } = this.#services.mesh
+    // A new placement key has put the actor into another shard, whose count says nothing of this attempt.
+    const isSameShard = registry === undefined || !isOfFormerKey(registry, this.to, epoch)
+    if (isSameShard && shard.restarts !== restarts) return true
+    return !isSentBack && registry?.boots.get(boot)?.status === 'dead'
   }
 
   #noteLostHost(): void {

@@ -13,6 +13,7 @@ import { type ActorKey, isHashed, type LogKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import { awaitsOlderClass, downgradeTarget } from '../../../mesh/registry/migrations.ts'
+import { awaitsSwitch, isPausedForKey } from '../../../mesh/registry/rekeying.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
@@ -23,6 +24,7 @@ import type { Departure } from '../activation/life/activation.ts'
 import { Drain, LONG_CALL_MS, MethodTimes, tenureKey, WORK_SHARE } from '../activation/shared/drain.ts'
 import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
 import { DUE } from '../storage/inventory/journal-requests.ts'
+import { KEY_PATIENCE_MS, KeyBarrier } from './key-barrier.ts'
 import type { HostParts } from './residents.ts'
 
 /** A peer that stays waits at least this long for the work in a moving shard, however short its `leaveTimeoutMs` is. */
@@ -78,10 +80,12 @@ export class HandOvers {
   /** The longest call that a leaving peer has waited for. The last turn has to begin that long before the deadline. */
   #longestMs = 0
   readonly #turnEnded: Signal
+  readonly #barrier: KeyBarrier
 
   constructor(init: HostParts) {
     this.#turnEnded = new Signal(init.clock)
     this.#init = init
+    this.#barrier = new KeyBarrier(init)
     this.#batches = new Batches(init.clock, (journal, items) => this.#report(journal, items))
   }
 
@@ -117,6 +121,7 @@ export class HandOvers {
 
   stop(): void {
     this.#batches.stop()
+    this.#barrier.stop()
   }
 
   /** Waits for the shard's turn, so that the next owner is not flooded with starts [few-shards-at-a-time]. */
@@ -126,7 +131,7 @@ export class HandOvers {
     // The shard serves until the head answers. Over a link that works in one direction only, it would stop and get no new owner.
     await this.#headAnswers()
     const size = residents.awakeIn(shard).length
-    while (this.#actorsInTurn > 0 && this.#actorsInTurn + size > this.#turnSize)
+    while (!this.#isPaused(shard.key) && this.#actorsInTurn > 0 && this.#actorsInTurn + size > this.#turnSize)
       await this.#turnEnded.wait(TURN_MS)
     this.#actorsInTurn += size
     const handedOver = this.#drainAndHandOver(shard)
@@ -231,6 +236,7 @@ export class HandOvers {
     const drain = new Drain(clock, isMoving, this.#methodTimes)
     const isGentle = this.#gentleMoves.get(shard.key) === shard.epoch
     const patientUntil = isGentle ? Number.POSITIVE_INFINITY : this.#patientUntil()
+    const keyPatientUntil = clock.now() + KEY_PATIENCE_MS
     drains.set(tenureKey(shard.key, shard.epoch), drain)
     for (let slowAt = clock.now(); ; await sleep(clock, LOOK_MS)) {
       const awake = residents.awakeIn(shard)
@@ -243,13 +249,16 @@ export class HandOvers {
           .map(({ frame, since }) => ({ frame, forMs: clock.now() - since })),
       )
       const hasLongWork = this.#hasLongWork(shard)
-      if (runs.length === 0 && !hasLongWork) return false
-      const deadline = this.#deadline ?? patientUntil
+      if (runs.length === 0 && !hasLongWork && this.#barrier.arrive(shard)) return false
+      const deadline = Math.min(
+        this.#deadline ?? patientUntil,
+        this.#isPaused(shard.key) ? keyPatientUntil : Infinity,
+      )
       if (clock.now() >= deadline) return true
       if (hasLongWork || runs.some(({ forMs }) => forMs > LONG_CALL_MS)) slowAt = clock.now()
       // Short calls may still begin, and might never cease. So the drain also ends when no call has been slow for a while. This check
       // follows the look at the runs, or one stall of the event loop would end the drain in the midst of a slow call.
-      if (clock.now() - slowAt >= 2 * LONG_CALL_MS) return false
+      if (clock.now() - slowAt >= 2 * LONG_CALL_MS && this.#barrier.arrive(shard)) return false
       // Ignore a call that is longer than the time left, because no earlier turn could save another one like it.
       for (const { forMs } of this.#deadline === undefined ? [] : runs)
         if (forMs < this.#leftMs) this.#longestMs = Math.max(this.#longestMs, forMs)
@@ -275,15 +284,22 @@ export class HandOvers {
     return actor.live !== undefined
   }
 
-  /** In a leave: whether the call awaits an actor that no peer can run, even by way of others [no-wait-for-ownerless]. */
+  #isPaused(key: ActorKey): boolean {
+    return isPausedForKey(registryOf(this.#init.mesh), key)
+  }
+
+  /** In a leave or a pause: whether the call awaits an actor that no peer can run, even by way of others [no-wait-for-ownerless]. */
   #needsOwnerless({ waits }: PendingCall, seen = new Set<ActorKey>()): boolean {
     const { residents, mesh } = this.#init
-    if (this.#deadline === undefined || waits === undefined) return false
+    if (waits === undefined) return false
     return waits.actors.some((actor) => {
       if (seen.has(actor)) return false
       seen.add(actor)
       const runs = residents.awake.get(actor)?.pending.running() ?? []
-      return mesh.whyNoOwner(actor) !== '' || runs.some((call) => this.#needsOwnerless(call, seen))
+      const shard = mesh.registry?.shards.of(actor)
+      const isLeftBehind = shard?.owner === null && awaitsSwitch(registryOf(mesh), shard)
+      const isOwnerless = isLeftBehind || (this.#deadline !== undefined && mesh.whyNoOwner(actor) !== '')
+      return isOwnerless || runs.some((call) => this.#needsOwnerless(call, seen))
     })
   }
 

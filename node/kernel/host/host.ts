@@ -58,6 +58,7 @@ import { BusyWorkers } from './busy-workers.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { HandOvers } from './hand-overs.ts'
 import type { HostModule } from './host-module.ts'
+import { HotKeys } from './hot-keys.ts'
 import { Passivator } from './passivator.ts'
 import { type HostInit, type HostParts, type Resident, Residents } from './residents.ts'
 import { Revisits } from './revisits.ts'
@@ -91,6 +92,7 @@ export interface HostedModule extends ActorModule {
 export class Host {
   readonly residents: Residents
   readonly standIns: StandIns
+  readonly hotKeys: HotKeys
   readonly #init: HostParts
   readonly #activations: ReadonlyMap<ActorKey, Activation>
   readonly #early: EarlyCalls
@@ -130,6 +132,7 @@ export class Host {
     this.residents = residents
     this.#activations = residents.awake
     this.standIns = new StandIns(init)
+    this.hotKeys = new HotKeys()
     this.#early = new EarlyCalls(init.clock, init.limits.pendingBytes / 4)
     const uses = new Uses(init.mesh, () => residents.running())
     this.#compactor = new Compactor(init, compactionWriter, uses)
@@ -595,6 +598,7 @@ export class Host {
   }
 
   #deliver(recipient: CallRecipient, frame: CallFrame, reply: Reply): void {
+    this.hotKeys.called(frame.actor, registryOf(this.#init.mesh).shards)
     this.#seen.add(frame) // From now on, a refusal must not say that the call never ran [new-id-only-if-unexecuted].
     recipient.receive(frame, (given) => {
       const answer = given.kind === 'error' ? this.#admittingEarlierRuns(frame, given) : given

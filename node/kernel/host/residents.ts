@@ -12,6 +12,7 @@ import { NEVER } from '../../../checkpoint/records/records.ts'
 import type { PreparedEntry } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { invariant, must } from '../../../mesh/invariant.ts'
+import { isOfFormerKey } from '../../../mesh/registry/rekeying.ts'
 import type { Segment, ShardEntry } from '../../../mesh/registry/types.ts'
 import { MeshError } from '../../api/errors.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
@@ -434,7 +435,14 @@ export class Residents {
     const error = new MeshError('MESH_UNAVAILABLE', `${shard} is not hosted here any more`)
     endReaders(tenure)
     this.#tenures.delete(shard)
-    taskQueue.sleepers.dropAll((actor) => (registryOf(mesh).shards.of(actor)?.key ?? shard) === shard)
+    const registry = registryOf(mesh)
+    // After a change of the type's placement key, the registry no longer says which names the shard had.
+    const isRekeyed = isOfFormerKey(registry, shard, epoch)
+    taskQueue.sleepers.dropAll((actor) =>
+      isRekeyed
+        ? typeOfActor(actor) === typeOfActor(shard)
+        : (registry.shards.of(actor)?.key ?? shard) === shard,
+    )
     for (const actor of new Set([...awake.keys(), ...passive.keys()])) {
       const activation = awake.get(actor)
       const last = activation?.log.now ?? passive.get(actor)

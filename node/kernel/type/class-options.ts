@@ -15,6 +15,7 @@ const OPTIONS: Readonly<Record<keyof ActorOptions, true>> = {
   replicas: true,
   labels: true,
   resources: true,
+  placementKey: true,
   owner: true,
   idleMs: true,
   isolation: true,

@@ -47,3 +47,23 @@ test('an unknown option is refused, with those that exist', () => {
     /^Trainer.options.zone does not exist.* labels, /,
   )
 })
+
+test.each<[unknown, RegExp]>([
+  [':', /must name the separator/],
+  [null, /must name the separator/],
+  [(name: string) => name, /cannot be a function/],
+  [{ before: '' }, /1 to 8 characters/],
+  [{ before: /:/ }, /must name the separator/],
+  [{ before: '\ud83d' }, /must name the separator/],
+  [{ before: ':', after: '/' }, /must name the separator/],
+])('the placementKey %o is refused with advice', (placementKey, advice) => {
+  expect(() => described({ placementKey } as ActorOptions)).toThrow(advice)
+})
+
+test.each<ActorOptions>([
+  { resources: { gpu: 1 } },
+  { owner: 'head' },
+  { isolation: { worker: import.meta.url } },
+])('a placementKey beside %o is refused', (rival) => {
+  expect(() => described({ ...rival, placementKey: { before: ':' } })).toThrow(/both decide where/)
+})

@@ -1,5 +1,6 @@
 // Checks the placement options of an actor type.
 
+import { inspect } from 'node:util'
 import type { PlacementDemands } from '../../../mesh/placement/occupancy.ts'
 import { isAmount, MAX_AMOUNT } from '../../../mesh/resources.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
@@ -15,6 +16,33 @@ export function placementOf(type: string, { resources, owner }: ActorOptions): P
     ...(owner === 'head' && { owner: 'head' }),
   }
   return Object.keys(placement).length === 0 ? undefined : placement
+}
+
+/** A separator is a character or a few. A long text is more likely a misunderstanding of the option. */
+const SEPARATOR_MOST = 8
+
+/** The separator of the option `placementKey`. Throws BAD_INPUT. */
+export function keySeparatorOf(type: string, options: ActorOptions): string | undefined {
+  const { placementKey } = options
+  if (placementKey === undefined) return undefined
+  const before = placementKey?.before
+  if (
+    !isName(before) ||
+    before === '' ||
+    before.length > SEPARATOR_MOST ||
+    Object.keys(placementKey).length > 1
+  )
+    throw new MeshError(
+      'BAD_INPUT',
+      `${type}.options.placementKey is ${inspect(placementKey)}, but must name the separator that ends the key in a name, of 1 to ${SEPARATOR_MOST} characters. { before: ':' } puts acme:ada beside acme:bob. Peers without the class apply the rule too, so it cannot be a function`,
+    )
+  const rival = (['resources', 'isolation', 'owner'] as const).find((option) => options[option] !== undefined)
+  if (rival !== undefined)
+    throw new MeshError(
+      'BAD_INPUT',
+      `${type} has the options placementKey and ${rival}, which both decide where its actors live. Remove one, or set it to undefined if a base class has it`,
+    )
+  return before
 }
 
 /** Throws BAD_INPUT. `what` names the option in the message. */

@@ -13,7 +13,7 @@ import { checkMethodName } from '../../api/unfit-values.ts'
 import { type MethodKinds, methodKindsOf, optionsOf } from './class-options.ts'
 import { durabilityOf, type TypeDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
-import { checkLabels, placementOf } from './placement.ts'
+import { checkLabels, keySeparatorOf, placementOf } from './placement.ts'
 import { type VersionRange, versionsOf } from './releases.ts'
 import {
   BUILT_IN,
@@ -101,6 +101,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     )
   const options = registryOptions(name, input, COMPUTES in type)
   const layout = layoutOf(name, options)
+  const keySeparator = keySeparatorOf(name, input)
   const version = versionOf(name, type)
   const workVersion = workVersionOf(name, type, version)
   return {
@@ -108,6 +109,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     type,
     options,
     layout,
+    ...(keySeparator !== undefined && { keySeparator }),
     maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
     // `maxRestarts` needs this, too: a host's crash counts only against actors that are known to have been awake.
     staysAwake: layout !== 'hashed' || input.idleMs === 0 || (input.maxRestarts ?? -1) >= 0,
@@ -140,6 +142,7 @@ export const capabilityOf = (info: TypeInfo): Capability => ({
   creates: [...info.creates],
   ...(info.notReplayed.size > 0 && { notReplayed: [...info.notReplayed] }),
   layout: info.layout,
+  ...(info.keySeparator !== undefined && { keySeparator: info.keySeparator }),
   options: info.options,
 })
 

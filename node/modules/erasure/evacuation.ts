@@ -12,12 +12,14 @@ import type { JournalClass } from '../../../mesh/log-types.ts'
 import { hasLabels } from '../../../mesh/placement/candidates.ts'
 import { mayKeep } from '../../../mesh/placement/replicas.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
+import { keepsTombstones } from '../../../mesh/registry/rekeying.ts'
 import type { Command, ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import type { OpenJournal } from '../../driver/mesh-handle.ts'
 import { ActivationLog } from '../../kernel/activation/log/activation-log.ts'
 import type { HostInit } from '../../kernel/host/residents.ts'
-import { countActors, pagesOfNames, SHARDS_PER_COMMAND } from '../../kernel/storage/compaction/compactor.ts'
+import { countActors, SHARDS_PER_COMMAND } from '../../kernel/storage/compaction/compactor.ts'
 import { Forgetting } from '../../kernel/storage/compaction/forgetting.ts'
+import { pagesOfNames } from '../../kernel/storage/compaction/names.ts'
 import { type JournalUse, useOf } from '../../kernel/storage/compaction/uses.ts'
 import { isExpired } from '../../kernel/storage/read/passive.ts'
 import { hasRecords, newestOf } from '../../kernel/storage/read/restore.ts'
@@ -143,7 +145,7 @@ class Evacuation {
     if (newest === undefined) return
     const entry = entryIn({ ...shard, epoch: shard.epoch + this.#lentEpochs - 1 }, name, newest.incarnation)
     if (!fragmentsOf(newest).some(({ journal }) => journal === from)) return
-    if (isFreed(newest) && isExpired(newest, clock.wall())) {
+    if (isFreed(newest) && isExpired(newest, clock.wall()) && !keepsTombstones(mesh.registry!, name)) {
       const others = shard.segments.filter(({ journal }) => journal !== from) // [tombstone-outlives-records]
       if (!(await hasRecords(reader, name, others))) return this.#forgetting.add(name, newest)
     }

@@ -205,6 +205,7 @@ export const commands: Variants<Command, 'kind'> = {
             bound: optional(tuple<readonly [number, number]>(count, count)),
             indexes: optional(labels),
             layout: oneOf('hashed', 'dedicated'),
+            keySeparator: optional(name),
             options: classOptions,
           }),
         ),
@@ -307,8 +308,11 @@ export const commands: Variants<Command, 'kind'> = {
     }),
   },
   downgrade: { type: name, to: optional(count) },
+  rekey: { type: name, step: oneOf('begin', 'pause', 'switch', 'resume', 'cancel') },
+  recounted: { firstEpoch: count, shards: list(object<Item<'recounted'>>({ shard: actor, count }), MANY) },
   busy: { boot, shards: list(object<Item<'busy'>>({ ...shardEpoch, busyThreads: count }), MANY) },
   steady: { boot, shards },
+  drained: { boot, shards },
   notice: {
     boot,
     notices: list(

@@ -16,6 +16,7 @@ import { quarantineReason } from '../../kernel/activation/poison/poison-checks.t
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import { isReserved, REMOVED_CONSUMERS_TYPE } from '../../kernel/type/reserved.ts'
 import { count, PAUSED } from './explain.ts'
+import { pendingKeys } from './key-warnings.ts'
 import { roughly, type Warning } from './lasting-warnings.ts'
 import { migrationWarnings } from './migration-warnings.ts'
 import { oldDataWarnings } from './old-data-warnings.ts'
@@ -94,6 +95,7 @@ export function meshWarnings(driver: MeshDriver, uptimeMs: number): readonly War
     ...damagedCopies(driver),
     ...waitingActors(driver),
     ...migrationWarnings(registry),
+    ...pendingKeys(registry),
     ...emptiedTypes(driver),
     ...oldDataWarnings(registry),
     ...unintendedRisks(driver),

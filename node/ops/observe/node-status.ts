@@ -318,14 +318,14 @@ export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly Gr
   )
   return shards.flatMap(partsOf).map(({ actor, count }) => {
     const { name, durable: _, unsaved: __, ...status } = actorStatus(actor, driver, runtime)
+    const { shards: of = registry.shards.perType, keySeparator: before } =
+      registry.shards.types.get(typeOfActor(actor.key)) ?? {}
     return isHashed(actor.key)
       ? {
           ...status,
           count,
-          shard: {
-            number: numberOfShard(actor.key),
-            of: registry.shards.types.get(typeOfActor(actor.key))?.shards ?? registry.shards.perType,
-          },
+          shard: { number: numberOfShard(actor.key), of },
+          ...(before !== undefined && { placementKey: { before } }),
         }
       : { ...status, count, name }
   })

@@ -7,6 +7,7 @@ import type { LoopBlock } from '../../scheduling/blocked-loop.ts'
 import { LoopBlockWarnings } from './blocks.ts'
 import { CallWarnings, runsOf } from './call-warnings.ts'
 import { DiskTrend } from './disk-trend.ts'
+import { ofHotKey } from './key-warnings.ts'
 import {
   inFull,
   LastingWarnings,
@@ -86,6 +87,7 @@ export class Warnings {
       ...this.#calls.look(now),
       ...this.#disk.look(),
       ...ofHeavyStates(this.#init.runtime.host),
+      ...ofHotKey(this.#init.runtime.host.hotKeys.look(now)),
       ...ofBacklog(this.#init.background),
     ]
     for (const { code, text } of this.#lasting.toReport(this.#present, now)) this.#init.warn(code, text)

@@ -70,13 +70,17 @@ export class KernelMesh<Made extends Kernel = Kernel, Options = KernelPeerOption
     init: KernelInit,
   ) => Made
 
-  constructor(kernelClass: new (init: Omit<KernelInit, 'harness'>) => Made, seed: number) {
+  constructor(
+    kernelClass: new (init: Omit<KernelInit, 'harness'>) => Made,
+    seed: number,
+    settings?: Partial<MeshSettings>,
+  ) {
     super({
       seed,
       clock: new ExactClock(),
       // Only the messages take random times. So a seed's actors keep their owners if the protocol sends a message more.
       steady: true,
-      settings: SETTINGS,
+      settings: { ...SETTINGS, ...settings },
       onStart: (peer) => this.#started(peer),
       describe: (id) => ({
         types: this.withoutActors.has(id) ? [] : this.node(id).runtime.parts.types.names,

@@ -1,6 +1,7 @@
 // The mesh of kernel-mesh.ts with a whole runtime on each peer: for the tests of modules.
 
 import { onTestFinished } from 'vitest'
+import type { MeshSettings } from '../../../mesh/settings.ts'
 import { Runtime, type RuntimeInit } from '../../../node/runtime.ts'
 import { KernelMesh, type KernelPeerOptions } from './kernel-mesh.ts'
 
@@ -9,8 +10,8 @@ export type NodeInit = KernelPeerOptions &
   Partial<Pick<RuntimeInit, 'pause'>>
 
 export class RuntimeMesh extends KernelMesh<Runtime, NodeInit> {
-  constructor(seed = 1) {
-    super(Runtime, seed)
+  constructor(seed = 1, settings?: Partial<MeshSettings>) {
+    super(Runtime, seed, settings)
   }
 }
 

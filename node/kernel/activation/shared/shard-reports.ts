@@ -14,7 +14,7 @@ import {
 } from '../../../../mesh/ids.ts'
 import { digestOfSender } from '../../../../mesh/registry/ended-senders.ts'
 import { awaitsOlderClass } from '../../../../mesh/registry/migrations.ts'
-import { MAX_NOTICES } from '../../../../mesh/registry/shards.ts'
+import { MAX_NOTICES } from '../../../../mesh/registry/shard-table.ts'
 import type {
   AuditedCall,
   Command,

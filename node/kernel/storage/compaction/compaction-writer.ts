@@ -20,6 +20,7 @@ import {
 import { type ActorKey, isHashed, type LogKey } from '../../../../mesh/ids.ts'
 import { must } from '../../../../mesh/invariant.ts'
 import type { JournalClass } from '../../../../mesh/log-types.ts'
+import { keepsTombstones } from '../../../../mesh/registry/rekeying.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { within } from '../../../ports/timing.ts'
 import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
@@ -63,9 +64,10 @@ export class CompactionWriter {
 
   /** Whether the name's last record in `journal` must be kept [tombstone-outlives-records]. Throws SegmentUnreachable. */
   async needsTombstone({ key, shard, last }: StoredName, journal: LogKey): Promise<boolean> {
-    const { journals, reader, clock } = this.#init
+    const { journals, reader, clock, mesh } = this.#init
     if (last === undefined || !isFreed(last) || !isExpired(last, clock.wall()) || !isHashed(shard.key))
       return true
+    if (keepsTombstones(registryOf(mesh), key)) return true
     if (!journals.olderAreClosed(journal)) return true // An open journal may have records, and is no segment yet.
     const others = shard.segments.filter((segment) => segment.journal !== journal)
     return hasRecords(reader, key, others)

@@ -28,25 +28,25 @@
 //   tiny, or the shard keeps returning to it. When the journal has ended, it is judged like any other.
 
 import { NEVER } from '../../../../checkpoint/records/records.ts'
-import { type ActorKey, isHashed, type LogKey, peerOfBoot } from '../../../../mesh/ids.ts'
+import { type ActorKey, isHashed, type LogKey, peerOfBoot, typeOfActor } from '../../../../mesh/ids.ts'
 import { invariant, must } from '../../../../mesh/invariant.ts'
 import { journalBytesFor } from '../../../../mesh/logs/journal-size.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
 import { isDoomed } from '../../../../mesh/registry/erasure.ts'
+import { isOfFormerKey, typesLeaving } from '../../../../mesh/registry/rekeying.ts'
 import type { JournalEntry, ShardEntry, ShardTally } from '../../../../mesh/registry/types.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { Backoff, Debounce, sleep } from '../../../ports/timing.ts'
 import { type Extent, FIRST_DUE } from '../inventory/cold-segment-inventory.ts'
-import type { JournalReader } from '../read/journal-reader.ts'
 import { EXPIRY_LOOK_MS } from '../read/passive.ts'
 import type { CompactionWriter } from './compaction-writer.ts'
 import { estimateLiveBytes } from './live-bytes.ts'
+import { NAMES_AT_A_TIME, pagesOfNames } from './names.ts'
 import type { CompactionParts } from './parts.ts'
-import { type JournalListing, type JournalUse, segmentsIn, type Uses } from './uses.ts'
+import { isUncounted, recount } from './recount.ts'
+import { type JournalListing, type JournalUse, segmentsIn, type Uses, useOf } from './uses.ts'
 
-/** Names that are copied at a time: enough to fill a block and share a sync, few enough to leave room for calls. */
-const NAMES_AT_A_TIME = 128
 /** Limits a batch of names by the size of their states in memory. States on disk are bounded by the size of their journal. */
 const BYTES_AT_A_TIME = 2 * 1024 * 1024
 /** Keeps a command much smaller than a registry block. */
@@ -115,6 +115,7 @@ export class Compactor {
   readonly #coldSegments = new Map<LogKey, KnownColdSegment>()
   /** There can be hundreds of cold segments, so they take turns. */
   #isOnColdSegment = false
+  #isRecounting = false
   /** Counts the events after which less of a cold segment may be needed. */
   #changes = 0
   #lastWeighedAt = Number.NEGATIVE_INFINITY
@@ -176,6 +177,7 @@ export class Compactor {
   /** The registry has changed. */
   look(): void {
     if (this.#stopped) return
+    if (!this.#isRecounting) void this.#recount()
     const listings = this.#uses.listings()
     for (const known of [this.#coldSegments, this.#backoffs, this.#staying, this.#sizes])
       for (const key of known.keys()) if (!listings.has(key)) known.delete(key)
@@ -191,6 +193,15 @@ export class Compactor {
     if (!this.#isOnColdSegment) this.#tend(free.filter(({ journal }) => journal.coldSegment !== undefined))
     this.#noteBacklog(all)
     if (this.#init.mesh.quota.isFull) this.#sweep.ask(WEIGH_MS * (1 + this.#coldSegments.size / 4))
+  }
+
+  async #recount(): Promise<void> {
+    const uncounted = this.#init.residents.running().filter(isUncounted)
+    if (uncounted.length === 0) return
+    this.#isRecounting = true
+    await recount(this.#init, uncounted).catch(() => {}) // The next `look` finds the shards again.
+    this.#isRecounting = false
+    if (!this.#stopped) this.#later.ask()
   }
 
   /** Reports the bytes that await compaction [background-keeps-up]. Erasures are left out, because calls do not add to them. */
@@ -288,6 +299,8 @@ export class Compactor {
       .filter((use) => this.#weighingOf(use).verdict === 'compact' || (!isExhausted && isDue(use)))
       .sort((a, b) => a.journal.ordinal - b.journal.ordinal)
     if (due) return void this.#work(due, (use) => this.#compact(use, isExhausted))
+    const leaving = isExhausted ? undefined : this.#leaving(coldSegments)
+    if (leaving) return void this.#work(leaving.listed, () => this.#compact(leaving.use, false))
     const stale = coldSegments.filter((each) => this.#weighingOf(each).weighedAt < this.#changes)
     if (stale.length === 0) return
     const restMs = this.#init.clock.now() - this.#lastWeighedAt
@@ -298,6 +311,22 @@ export class Compactor {
       this.#weighingOf(b).weighedAt < this.#weighingOf(a).weighedAt ? b : a,
     )
     void this.#work(oldest, (use) => this.#weighAgain(use))
+  }
+
+  /** The oldest cold segment with actors here whose placement key changes, and only their shards [switch-needs-new-journals]. */
+  #leaving(coldSegments: readonly ListedJournal[]): { listed: ListedJournal; use: JournalUse } | undefined {
+    const registry = registryOf(this.#init.mesh)
+    if (!registry.shards.types.values().some(({ rekeying }) => rekeying)) return undefined
+    const running = this.#init.residents.running()
+    for (const listed of coldSegments.toSorted((a, b) => a.journal.ordinal - b.journal.ordinal)) {
+      const types = typesLeaving(registry, listed.journal)
+      const use = useOf(
+        listed.journal,
+        running.filter(({ key }) => types.includes(typeOfActor(key))),
+      )
+      if (use !== undefined) return { listed, use }
+    }
+    return undefined
   }
 
   #weighingOf({ journal: { key, ordinal } }: ListedJournal | JournalUse): KnownColdSegment {
@@ -352,7 +381,11 @@ export class Compactor {
   /** Counts the journal's actors, and trims the shards that have none in it. Each shard lists all journals of its host. */
   async #countAndTrim(use: JournalUse, shards: readonly ShardEntry[]): Promise<void> {
     const present = await countActors(this.#init, use.extent, shards)
-    const absent = shards.filter(({ key }) => !present.has(key))
+    const isInherited = (shard: ShardEntry): boolean =>
+      segmentsIn(shard, use.journal).some(({ epoch }) =>
+        isOfFormerKey(registryOf(this.#init.mesh), shard.key, epoch),
+      )
+    const absent = shards.filter((shard) => !present.has(shard.key) && !isInherited(shard)) // [inherited-segments-are-unsorted]
     await this.#trim(use, absent)
   }
 
@@ -381,6 +414,7 @@ export class Compactor {
   async #compact(use: JournalUse, isCheap: boolean): Promise<void> {
     const { residents, mesh } = this.#init
     const { key: journal } = use.journal
+    if (use.shards.values().some(isUncounted)) throw new Error('its actors are being counted') // [recount-before-compaction]
     const left = new Map(use.shards)
     const shardOf = (name: ActorKey): ShardEntry | undefined => left.get(residents.shardOf(name)?.key ?? name)
     const unread = [...left.values()].filter(
@@ -453,21 +487,6 @@ export class Compactor {
       })
       if (ok) this.#compactionWriter.forgetting.reported(forgotten)
     }
-  }
-}
-
-/** Pages through the names that have any record in a journal. */
-export async function* pagesOfNames(
-  reader: JournalReader,
-  extent: Extent,
-): AsyncGenerator<readonly ActorKey[]> {
-  for (let after = ''; ;) {
-    const page = await reader.names(extent, { prefix: '', after, limit: NAMES_AT_A_TIME })
-    const names = page.map(([name]) => name)
-    yield names
-    const last = names.at(-1)
-    if (last === undefined || names.length < NAMES_AT_A_TIME) return
-    after = last
   }
 }
 

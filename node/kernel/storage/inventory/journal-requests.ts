@@ -74,7 +74,7 @@ export const PLACES = requestType(
 )
 export const SUMMARY = requestType(
   'summary',
-  object<Extent>(extent),
+  object<Extent & { lastSwitch?: number }>({ ...extent, lastSwitch: optional(count) }),
   list(tuple<SegmentSummary[number]>(actor, list(tuple(count, count, count)))),
 )
 export const DUE = requestType(

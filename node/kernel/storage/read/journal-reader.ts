@@ -15,8 +15,9 @@ import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../..
 import { must } from '../../../../mesh/invariant.ts'
 import { Reach } from '../../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../../mesh/peer-names.ts'
+import { lastSwitchIn } from '../../../../mesh/registry/rekeying.ts'
 import { MeshError } from '../../../api/errors.ts'
-import { type MeshHandle, type RequestType, SilentPeer } from '../../../driver/mesh-handle.ts'
+import { type MeshHandle, type RequestType, registryOf, SilentPeer } from '../../../driver/mesh-handle.ts'
 import type { Clock } from '../../../ports/ports.ts'
 import { Pace, sleep } from '../../../ports/timing.ts'
 import type {
@@ -169,7 +170,9 @@ export class JournalReader {
   }
 
   summary(extent: Extent): Promise<SegmentSummary> {
-    return this.#fromInventory(SUMMARY, extentOf(extent), () => this.#inventories.summary(extent))
+    const lastSwitch = lastSwitchIn(registryOf(this.#mesh))
+    const asked = { ...extentOf(extent), ...(lastSwitch > 0 && { lastSwitch }) }
+    return this.#fromInventory(SUMMARY, asked, () => this.#inventories.summary(extent))
   }
 
   due(extent: Extent, after: DueActor, limit: number): Promise<readonly DueActor[]> {

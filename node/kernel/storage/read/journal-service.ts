@@ -2,6 +2,7 @@
 
 import type { LogStore } from '../../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
+import { lastSwitchIn } from '../../../../mesh/registry/rekeying.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
 import type { Extent } from '../inventory/cold-segment-inventory.ts'
 import type { Inventories } from '../inventory/inventories.ts'
@@ -22,7 +23,7 @@ export interface RestoreSide {
 }
 
 export function serveRestores(
-  mesh: Pick<MeshHandle, 'answer'>,
+  mesh: Pick<MeshHandle, 'answer' | 'registry'>,
   { store, inventories, acknowledged }: RestoreSide,
 ): void {
   const held = async <Answer>(
@@ -38,7 +39,12 @@ export function serveRestores(
     held(asked, inventories.range(asked, limited(asked), acknowledged(asked.journal))),
   )
   mesh.answer(NAMES, (asked) => held(asked, inventories.names(asked, limited(asked))))
-  mesh.answer(SUMMARY, (asked) => held(asked, inventories.summary(asked, true)))
+  mesh.answer(SUMMARY, (asked) =>
+    // With an older placement key, the summary would leave out shards that have actors here, and they would drop the journal.
+    (asked.lastSwitch ?? 0) > (mesh.registry ? lastSwitchIn(mesh.registry) : 0)
+      ? refuse('has not heard of the newest placement key')
+      : held(asked, inventories.summary(asked, true)),
+  )
   mesh.answer(DUE, (asked) => held(asked, inventories.due(asked, asked.after, limited(asked).limit)))
   mesh.answer(PLACES, (asked) => held(asked, inventories.places(asked, limited(asked))))
   mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
