@@ -55,6 +55,8 @@ export class ConnectionTable implements Section {
   bytes = 0
   /** A read has `entries`, so the next change works on a copy. */
   #isViewed = false
+  /** The IDs of the entries with `end`. Searching for them would make each new connection cost more than the one before. */
+  readonly #closed = new Set<string>()
 
   get size(): number {
     return this.entries.size
@@ -63,7 +65,7 @@ export class ConnectionTable implements Section {
   /** With any connection, work waits: a new host has to start the actor, to find the connections whose sockets are gone. */
   get dueAt(): number | undefined {
     if (this.size === 0) return undefined
-    return this.entries.values().some(({ end }) => end) ? 0 : Number.POSITIVE_INFINITY
+    return this.#closed.size > 0 ? 0 : Number.POSITIVE_INFINITY
   }
 
   view(): ConnectionEntries {
@@ -73,15 +75,21 @@ export class ConnectionTable implements Section {
 
   apply(stored: unknown): number {
     const change = readChange(stored)
-    if (change.kind === 'clear') this.bytes = 0
+    if (change.kind === 'clear') {
+      this.bytes = 0
+      this.#closed.clear()
+    }
     if (change.kind === 'clear' || this.#isViewed)
       this.entries = new Map(change.kind === 'clear' ? [] : this.entries)
     this.#isViewed = false
     if (change.kind === 'remove') {
       this.bytes -= bytesOf(this.entries.get(change.id))
       this.entries.delete(change.id)
+      this.#closed.delete(change.id)
     } else if (change.kind === 'put') {
-      const { id, user, data } = change.entry
+      const { id, user, data, end } = change.entry
+      if (end) this.#closed.add(id)
+      else this.#closed.delete(id)
       this.bytes += bytesOf(change.entry) - bytesOf(this.entries.get(id))
       this.entries.set(id, { ...change.entry, user: kept(user), ...(data && { data: kept(data) }) })
     }

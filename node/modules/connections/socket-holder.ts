@@ -2,28 +2,30 @@
 // through whichever process holds the data directory.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { CallOptions } from '../../api/call-options.ts'
 import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
 import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import { timeoutOf } from '../../kernel/call/long-calls.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import type { Target } from '../../kernel/call/target.ts'
-import { HeldSocket, type HolderParts, identityOf } from './held-socket.ts'
+import { HeldSocket, type HolderParts, IN_GROUPS, identityOf, type SocketOptions } from './held-socket.ts'
 import { HeldStream } from './held-stream.ts'
 import { CLOSED, MAX_STORED_BYTES } from './limits.ts'
+import { OpeningGroups } from './opening-groups.ts'
 
 export class SocketHolder {
   readonly #parts: HolderParts
   readonly #streams = new Map<ActorKey, HeldStream>()
+  readonly #groups: OpeningGroups
   #sockets = 0
   #isLeaving = false
 
   constructor(parts: Omit<HolderParts, 'inputs'>) {
     this.#parts = { ...parts, inputs: { bytes: 0 } }
+    this.#groups = new OpeningGroups(parts.clock)
   }
 
-  connect(target: Target, given: ConnectOptions | undefined, options: CallOptions): ActorSocket {
+  connect(target: Target, given: ConnectOptions | undefined, options: SocketOptions): ActorSocket {
     if (currentScope() !== undefined)
       throw new MeshError(
         'BAD_INPUT',
@@ -43,7 +45,9 @@ export class SocketHolder {
     this.#streams.set(key, stream)
     return outside(() => {
       const socket = new HeldSocket(parts, stream, target, options, identity)
-      stream.add(identity.n, socket)
+      const join = stream.add(identity.n, socket)
+      if (options[IN_GROUPS]) this.#groups.add(socket.opened, join)
+      else join()
       if (this.#isLeaving && !socket.isResumable) socket.close(CLOSED.left.code, CLOSED.left.reason)
       return socket
     })
@@ -62,6 +66,7 @@ export class SocketHolder {
   }
 
   stop(): void {
+    this.#groups.stop()
     const error = new MeshError('MESH_UNAVAILABLE', 'this node was closed. Connect through another one')
     // 1001 is final for our client, and it should resume its connection through another gateway.
     for (const socket of this.#all)
