@@ -1,6 +1,8 @@
 // Plans owners for the shards of one registry. Each placed shard counts before the next one is placed.
 
 import { type ActorKey, type BootId, machineOf, type PeerId, peerOfBoot } from '../ids.ts'
+import { staysEven } from '../placement/affinity.ts'
+import { suits } from '../placement/fit.ts'
 import { type HostCandidate, type HostedShard, Places } from '../placement/replicas.ts'
 import { neededVersion } from '../registry/owners.ts'
 import { companionsOf } from '../registry/placement-keys.ts'
@@ -56,6 +58,16 @@ export class OwnerPlan {
     return owners
   }
 
+  /** The first owner of a shard. `near` has the sockets of its actor, and counts like a machine with its journal. */
+  placeFresh(shard: ShardEntry, near: PeerId | undefined): BootId | undefined {
+    const asked = hostedShardOf(shard)
+    const able = near === undefined ? [] : this.places.open.filter(({ candidate }) => suits(candidate, asked))
+    const wanted = able.find(({ candidate }) => candidate.peer === near)
+    const hosts = able.map(({ occupancy }) => occupancy)
+    const mayPrefer = wanted && !shard.options.isolated && staysEven(asked.type, hosts, wanted.occupancy)
+    return this.#placeOne(shard, mayPrefer ? [machineOf(wanted.candidate.peer)] : [])
+  }
+
   /** A better owner than the current one, which has everything that the shard needs. */
   betterFor(shard: ShardEntry, may = (_candidate: HostCandidate): boolean => true): PeerId | undefined {
     const { places } = this
@@ -68,7 +80,7 @@ export class OwnerPlan {
     return found?.candidate.peer
   }
 
-  #placeOne(shard: ShardEntry): BootId | undefined {
+  #placeOne(shard: ShardEntry, prefer?: readonly PeerId[]): BootId | undefined {
     const { places } = this
     const asked = hostedShardOf(asPlacedNext(this.#state, shard))
     const to = this.#target(shard)
@@ -76,7 +88,7 @@ export class OwnerPlan {
     if (shard.owner !== null) places.withdraw(occupantOf(shard), shard.owner)
     if (awaitsSwitch(this.#state, shard)) return undefined
     // The target of its move, unless the shard cannot live there.
-    const owner = to && places.allows(asked, to) ? to : this.#choose(shard, asked)
+    const owner = to && places.allows(asked, to) ? to : this.#choose(shard, asked, prefer)
     if (owner === undefined) return undefined
     places.settle(asked, owner)
     this.#chosen.set(shard.key, owner)
@@ -84,7 +96,7 @@ export class OwnerPlan {
   }
 
   /** The host of the shard's group. The first shard of a group chooses for all the others [group-moves-together]. */
-  #choose(shard: ShardEntry, asked: HostedShard): BootId | undefined {
+  #choose(shard: ShardEntry, asked: HostedShard, prefer = this.#holders(shard)): BootId | undefined {
     const { places } = this
     const state = this.#state
     const companions = companionsOf(state.shards, shard.key).map(
@@ -95,7 +107,7 @@ export class OwnerPlan {
       ({ candidate: { boot } }) => hosts.has(boot) && places.allows(asked, boot),
     )
     const others = companions.map((each) => hostedShardOf(asPlacedNext(state, each)))
-    const place = joined ?? places.choose(asked, this.#holders(shard), undefined, this.#homeOf(shard), others)
+    const place = joined ?? places.choose(asked, prefer, undefined, this.#homeOf(shard), others)
     return place?.candidate.boot
   }
 

@@ -168,7 +168,7 @@ export class Reconciler {
         const shard = freshShard(state, command.actor)
         return shard === undefined || state.shards.has(shard.key)
           ? command
-          : { ...command, owner: owners.place([shard]).get(shard.key) ?? null }
+          : { ...command, owner: owners.placeFresh(shard, command.near) ?? null }
       }
       case 'handedOver': {
         const moving = command.shards.flatMap(({ shard, epoch, version }) => {

@@ -24,7 +24,8 @@ export class Occupancy {
   #load = 0
   #plainLoad = 0
   #busyThreads = 0
-  /** By type. */
+  /** Both by type. */
+  readonly #shards = new Map<string, number>()
   readonly #workerShards = new Map<string, number>()
   /** In thousandths. */
   readonly #used = new Map<string, number>()
@@ -39,6 +40,9 @@ export class Occupancy {
   }
   get busyThreads(): number {
     return this.#busyThreads
+  }
+  shardsOf(type: string): number {
+    return this.#shards.get(type) ?? 0
   }
   /** Number of shards with workers of that type. */
   workerShards(type: string): number {
@@ -58,6 +62,7 @@ export class Occupancy {
     { load, room }: { readonly load: number; readonly room: number },
   ): void {
     this.#load += load
+    this.#shards.set(type, this.shardsOf(type) + load)
     if (busyThreads === undefined) this.#plainLoad += load
     else {
       this.#busyThreads += load * busyThreads
@@ -76,6 +81,7 @@ export class Occupancy {
     copy.#load = this.#load
     copy.#plainLoad = this.#plainLoad
     copy.#busyThreads = this.#busyThreads
+    for (const [type, shards] of this.#shards) copy.#shards.set(type, shards)
     for (const [type, shards] of this.#workerShards) copy.#workerShards.set(type, shards)
     for (const [name, used] of this.#used) copy.#used.set(name, used)
     return copy

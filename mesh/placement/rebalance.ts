@@ -31,6 +31,8 @@ const MARGIN_SHARDS = 4
 /** The same for a full mesh, as a share of the mean. */
 const MARGIN_SHARE = 0.2
 
+export const marginOf = (meanShards: number): number => Math.max(MARGIN_SHARDS, MARGIN_SHARE * meanShards)
+
 /** A shard that runs, and is not about to move or to end. */
 export interface Settled {
   readonly shard: HostedShard
@@ -166,7 +168,7 @@ const mayGo = (places: Places, shard: HostedShard, from: HostSlot, to: HostSlot,
 function overload({ places, shards, steady }: RebalanceRequest): FoundMove {
   const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
   const total = open.reduce((sum, { occupancy }) => sum + occupancy.plainLoad, 0)
-  const margin = Math.max(MARGIN_SHARDS, (MARGIN_SHARE * total) / Math.max(1, open.length))
+  const margin = marginOf(total / Math.max(1, open.length))
   const busiest = busiestPreferred(open)
   const byLoad = open.toSorted((a, b) => a.occupancy.plainLoad - b.occupancy.plainLoad)
   for (const from of byLoad.toReversed())

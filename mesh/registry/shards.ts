@@ -30,6 +30,9 @@ const MAX_COUNTED = 2 ** 32
  * itself, while a type with millions of names still has a bounded number of rows.
  */
 const WORKER_SHARDS_FACTOR = 32
+/** The same for a type that takes connections, so that most of some hundred rooms can follow their own sockets. */
+const ROOM_SHARDS_FACTOR = 8
+const ROOM_SHARDS_SINCE = 2
 
 const done: CommandResult = { ok: true }
 
@@ -77,7 +80,9 @@ export function followClasses(table: RegistryTable): void {
     const used = shardsOfType(table, type)
     const staysDedicated = layout === 'hashed' && used.some(({ key }) => !isHashed(key)) // [shard-never-changes]
     const { shards: countInUse, ...rest } = known ?? { layout, options }
-    const countForClass = options.isolated && layout === 'hashed' ? WORKER_SHARDS_FACTOR * perType : undefined
+    const hasRooms = table.version >= ROOM_SHARDS_SINCE && classes.some((each) => each.takesConnections)
+    const factor = options.isolated ? WORKER_SHARDS_FACTOR : hasRooms ? ROOM_SHARDS_FACTOR : undefined
+    const countForClass = factor && layout === 'hashed' ? factor * perType : undefined
     // All types with a placement key have the usual number, so that a key has one group.
     const shards = used.length > 0 || known?.keySeparator !== undefined ? countInUse : countForClass // [shard-never-changes]
     const next: KnownType = {

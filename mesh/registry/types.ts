@@ -484,8 +484,13 @@ export type Command =
       readonly survey?: NonNullable<Segment['survey']>
       readonly shards: readonly (ShardEpoch & { readonly losses: number })[]
     }
-  /** The shard of that name is needed for the first time. The head chooses its owner. */
-  | { readonly kind: 'shard'; readonly actor: ActorKey; readonly owner: BootId | null }
+  /** The shard of that name is needed for the first time. The head chooses its owner, if possible `near`, which 0.6 drops. */
+  | {
+      readonly kind: 'shard'
+      readonly actor: ActorKey
+      readonly owner: BootId | null
+      readonly near?: PeerId
+    }
   /** What a dedicated shard has from now on. With `nothing`, it is dropped, perhaps with the tombstone of a deletion. */
   | ({
       readonly kind: 'occupy'

@@ -54,13 +54,13 @@ class Room extends Actor<
   }
 }
 
-/** The room is at `host`. `holder` is another peer, which is not the head. */
-async function begin(options: ActorOptions = {}, statics: object = {}, peers = 3) {
+/** The room stays at `host`, unless `rebalanceMoves` lets it follow its sockets. `holder` is another peer, which is not the head. */
+async function begin(options: ActorOptions = {}, statics: object = {}, peers = 3, rebalanceMoves = 0) {
   hooks = {}
   const typeWith = (base: typeof Room) =>
     Object.assign(class extends base {}, { options: { ...Room.options, ...options } }, statics)
   const release = { type: typeWith(Room) as ActorClass }
-  const at = await meshOf(peers, { types: () => [release.type] })
+  const at = await meshOf(peers, { types: () => [release.type], settings: { rebalanceMoves } })
   await at.call(at.ids[0]!, 'x', 'note', 'made')
   const host = at.owner('x')
   const holder = at.others(host).at(-1)!
@@ -357,3 +357,26 @@ test('a connection that was closed just before a move is not resumed at the next
   expect(ada.code).toBe(1011)
   expect(await events()).toEqual(['+ada', '-ada'])
 })
+
+test.each(['host', 'holder'] as const)(
+  'if the %s dies while a room moves to its first socket, a socket at the third peer opens, and each connect gets one disconnect',
+  async (victim) => {
+    for (const afterMs of [1, 4, 8, 16, 32, 64, 500]) {
+      const { at, connect, run, ...peers } = await begin({}, {}, 3, 4)
+      const third = at.others(peers.host).find((peer) => peer !== peers.holder)!
+      const ada = connect('ada')
+      await run(afterMs)
+      if (afterMs === 500) expect(at.owner('x')).toBe(peers.holder)
+      at.mesh.kill(peers[victim])
+      const bo = connect('bo', third)
+      await run(30_000)
+      expect(bo.socket.live).toBe(true)
+      for (const { socket } of victim === 'host' ? [ada, bo] : [bo]) socket.close()
+      await run(1000)
+      const events = await at.call<string[]>(third, 'x', 'events')
+      const of = (user: string) => events.filter((event) => event.endsWith(user)).join(' ')
+      expect(of('bo')).toBe('+bo -bo')
+      expect(victim === 'host' ? ['+ada -ada'] : ['', '+ada -ada']).toContain(of('ada'))
+    }
+  },
+)

@@ -2,7 +2,7 @@
 // Whether the actor exists is for that owner to say.
 
 import { capabilityAt } from '../../../mesh/capabilities.ts'
-import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
+import { type ActorKey, type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { awaitsRoom } from '../../../mesh/registry/owners.ts'
 import type { ShardEntry } from '../../../mesh/registry/types.ts'
@@ -66,15 +66,15 @@ export class UnusedShards {
   /**
    * Makes one attempt to place the shard for a call of `method`. Resolves with a reason to wait, or an empty text if the
    * caller should look again. Rejects with errors that no further attempt can avoid.
-   * `method` is undefined if the call must not create its actor.
+   * `method` is undefined if the call must not create its actor. `near`: the peer that would best host the shard.
    */
-  place(target: Target, method: string | undefined): Promise<string> {
+  place(target: Target, method: string | undefined, near?: PeerId): Promise<string> {
     const shard = registryOf(this.#mesh).shards.keyOf(target.key)
     const running = this.#placing.get(shard)
     if (running !== undefined) return running
     if (this.#refusalOf(target, method) !== undefined) return this.#confirmRefusal(target, method)
     const placing = this.#mesh
-      .command({ kind: 'shard', actor: target.key, owner: null }, ATTEMPT_MS)
+      .command({ kind: 'shard', actor: target.key, owner: null, ...(near && { near }) }, ATTEMPT_MS)
       .then(
         (result) => (result.ok ? '' : `the head refused to place it: ${result.detail}`),
         (error: Error) => `placing it failed: ${error.message}`,

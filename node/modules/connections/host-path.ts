@@ -47,6 +47,8 @@ export interface PathParts extends KernelParts, StreamNetwork {
   readonly paths: Set<PeerPath>
   /** The paths that have a host, by the token of their stream. */
   readonly byToken: Map<string, PeerPath>
+  /** See `UpFrame.rooms`. */
+  readonly rooms: () => number
 }
 
 interface StreamToHost {
@@ -106,7 +108,8 @@ export class PeerPath implements HostPath {
   send(token: string, batch: ItemBatch<HolderItem>, isLate: boolean): void {
     if (this.#current?.token !== token) return
     const [{ host, epoch }, actor] = [this.#current, this.#request.target.key]
-    this.#parts.send(peerOfBoot(host), { kind: 'up', token, actor, epoch, ...batch }, isLate)
+    const rooms = this.#parts.rooms()
+    this.#parts.send(peerOfBoot(host), { kind: 'up', token, actor, epoch, rooms, ...batch }, isLate)
   }
 
   lagMs(): number {
@@ -138,13 +141,14 @@ export class PeerPath implements HostPath {
     this.#parts.send(peerOfBoot(host), { kind: 'end', token })
   }
 
-  /** Has the head place a shard that was never used. */
+  /** Has the head place a shard that was never used, if possible at this peer. */
   async #place(): Promise<void> {
     const { target, mayCreate, fail } = this.#request
+    const { unused, mesh } = this.#parts
     if (this.#isPlacing) return
     this.#isPlacing = true
     try {
-      const why = await this.#parts.unused.place(target, mayCreate ? 'onConnect' : undefined)
+      const why = await unused.place(target, mayCreate ? 'onConnect' : undefined, mesh.self)
       if (this.#current === undefined) this.wait(why)
     } catch (error) {
       if (this.#current === undefined) fail(error as Error)

@@ -249,7 +249,7 @@ export const commands: Variants<Command, 'kind'> = {
     survey: optional(oneOf('plain', 'waiting')),
     shards: list(object<Item<'surveyed'>>({ ...shardEpoch, losses: count }), MANY),
   },
-  shard: { actor: singleActor, owner: nullable(boot) },
+  shard: { actor: singleActor, owner: nullable(boot), near: optional(peer) },
   occupy: { ...shardEpoch, by: oneOf('actor', 'tombstone', 'nothing'), forgotten },
   counted: {
     shards: list(
