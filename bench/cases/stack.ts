@@ -11,6 +11,7 @@ import { type Phase, REQUESTS, type RequestName, runPhases, type StackPlan } fro
 import { costTable, rateTable, type StackName, tripTable } from '../stack/report.ts'
 import { buildMeshServer, meshStack, postgresStack } from '../stack/stacks.ts'
 import { countTrips, type Trips } from '../stack/trips.ts'
+import { teamsFor } from '../stack/users.ts'
 
 /** The phases of the second part, with their numbers of hosts. */
 const TRIPS = { 'trips-3': 3, 'trips-10': 10 } as const
@@ -50,7 +51,13 @@ export const stack = (options: StackOptions): Case => ({
         if (version === undefined) continue
       }
       const copy = name === 'beside' ? bench.beside : undefined
-      const fork = name === 'postgres' ? undefined : buildMeshServer(bench, options.hostFlags, copy)
+      const plain = name === 'postgres' ? undefined : buildMeshServer(bench, options.hostFlags, copy)
+      const keyed = async () => {
+        const server = await plain!()
+        await server.run('keyByTeam', teamsFor(options.size))
+        return server
+      }
+      const fork = name === 'keyed' ? keyed : plain
       const start = async (own: Tools, hosts?: number, via?: (port: number) => Promise<number>) => {
         const started = await meshStack(own, fork!, hosts, via)
         if (!started.hasStates)
@@ -66,7 +73,8 @@ export const stack = (options: StackOptions): Case => ({
           }
         })
       for (const [phase, hosts] of Object.entries(TRIPS)) {
-        if (fork === undefined || !options.phases.some((chosen) => chosen === phase)) continue
+        if (fork === undefined || name === 'keyed' || !options.phases.some((chosen) => chosen === phase))
+          continue
         const title = `${name}, ${hosts} hosts`
         bench.say(`${title}: round trips`)
         await part(title, async (own) =>

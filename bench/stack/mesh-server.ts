@@ -39,6 +39,13 @@ class Account extends Actor<State> {
 
 const nativeWork = await countNativeWork(import.meta.resolve('actor-mesh'))
 let node: MeshNode
+let nameOf = (id: number): string => `${id}`
+
+/** Makes an account's team its placement key. Call it before `start`. */
+export function keyByTeam(teams: number): void {
+  Object.assign(Account.options, { placementKey: { before: ':' } })
+  nameOf = (id) => `${id % teams}:${id}`
+}
 
 /** The peer's name is the number of its server. Resolves with the port for HTTP. */
 export async function start(options: NodeOptions): Promise<number> {
@@ -58,7 +65,7 @@ export const counts = (): Counts => ({ ...nativeWork, messages: node.admin.statu
 /** An older copy of the package has no pages with states. */
 export const hasStates = (): boolean => 'states' in node
 
-const account = (id: number) => node.actor(Account, `${id}`)
+const account = (id: number) => node.actor(Account, nameOf(id))
 const latest = (team: number) => ({ prefix: [team] as const, reverse: true, limit: PAGE })
 
 const app: MeshApp = {
@@ -67,7 +74,7 @@ const app: MeshApp = {
   visit: (id, at) => account(id).visit(at),
   async names(team) {
     const { rows } = await node.index(Account, 'latest').page(latest(team))
-    return rows.map(({ name }) => Number(name))
+    return rows.map(({ name }) => Number(name.split(':').at(-1)))
   },
   accounts: async (team) => Promise.all((await app.names(team)).map(app.read)),
   async page(team) {
@@ -75,8 +82,8 @@ const app: MeshApp = {
     const { rows } = await node.index(Account, 'latest').page({ ...latest(team), states: true })
     return rows.map(({ state }) => state)
   },
-  pay: (from, to) => account(from).pay(`${to}`),
-  transfer: (from, to) => account(from).transfer(`${to}`),
+  pay: (from, to) => account(from).pay(nameOf(to)),
+  transfer: (from, to) => account(from).transfer(nameOf(to)),
   async readAll() {
     const balances = new Map<number, number>() // The feed may give an account twice.
     for await (const { state } of node.changes(Account, { follow: false }))
@@ -85,5 +92,5 @@ const app: MeshApp = {
   },
   credit: (id) => account(id).credit(),
   claim: (id, address) => account(id).claim(emailOf(address)),
-  hostOf: async (id) => Number(node.admin.actors.status(Account, `${id}`)?.peer?.name),
+  hostOf: async (id) => Number(node.admin.actors.status(Account, nameOf(id))?.peer?.name),
 }

@@ -36,6 +36,7 @@ export const REQUESTS = {
     title: 'transfer between any, as a transaction',
     request: (users) => users.move('transfer'),
   },
+  team: { title: 'transfer within a team, as a transaction', request: (users) => users.moveInTeam() },
   contended: { title: 'transfer among 20, as a transaction', request: (users) => users.move('transfer', 20) },
   all: { title: 'read all accounts, one request at a time', aim: 0.3, request: (users) => users.readAll() },
 } as const satisfies Record<string, Kind>

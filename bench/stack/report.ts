@@ -4,8 +4,8 @@ import { aligned, short } from '../harness/table.ts'
 import { IN_FLIGHT, kindOf, type Phase } from './phases.ts'
 import { TRIP_MS, type Trips } from './trips.ts'
 
-/** `beside` is the mesh of another copy of the package. */
-export const STACKS = ['beside', 'mesh', 'postgres'] as const
+/** `beside` is the mesh of another copy of the package. In `keyed`, an account's team is its placement key. */
+export const STACKS = ['beside', 'mesh', 'keyed', 'postgres'] as const
 export type StackName = (typeof STACKS)[number]
 
 const MEMORY_AIM = 2

@@ -6,6 +6,9 @@ import { type Account, type App, checksum, emailOf, FIRST_BALANCE, PAGE, PROFILE
 
 const TEAM_SIZE = 100
 
+/** An account's team is its ID modulo this. */
+export const teamsFor = (size: number): number => Math.ceil(size / TEAM_SIZE)
+
 export class Users {
   wrong = 0
   readonly #app: App
@@ -18,7 +21,7 @@ export class Users {
 
   constructor(app: App, size: number) {
     this.#app = app
-    this.#teams = Math.ceil(size / TEAM_SIZE)
+    this.#teams = teamsFor(size)
     this.#accounts = Array.from({ length: size }, (_, id) => ({
       id,
       balance: FIRST_BALANCE,
@@ -53,7 +56,18 @@ export class Users {
   async move(how: 'pay' | 'transfer', among?: number): Promise<void> {
     const count = this.#first(among)
     const from = randomInt(count)
-    const to = (from + randomInt(1, count)) % count
+    await this.#move(how, from, (from + randomInt(1, count)) % count)
+  }
+
+  async moveInTeam(): Promise<void> {
+    const from = randomInt(this.#first())
+    const team = from % this.#teams
+    const members = Math.ceil((this.#first() - team) / this.#teams)
+    const other = (Math.floor(from / this.#teams) + randomInt(1, members)) % members
+    await this.#move('transfer', from, team + other * this.#teams)
+  }
+
+  async #move(how: 'pay' | 'transfer', from: number, to: number): Promise<void> {
     await this.#app[how](from, to)
     this.#accounts[from]!.balance--
     this.#accounts[to]!.balance++
