@@ -1,5 +1,5 @@
 // Counts the open workflows in this host's shards, without starting an actor. Memory and the lists of due times say which actors
-// may have workflows, so only their records are read. A sleeping actor is read once, and again only after it has changed. The
+// may have workflows, so only their records are read. An actor is read once, and again only after it has changed. The
 // census runs on request, and is forgotten a minute after the last request.
 
 import { NEVER } from '../../../checkpoint/records/records.ts'
@@ -11,6 +11,7 @@ import type { OpenWorkflow, WorkflowCount, WorkflowWait } from '../../api/workfl
 import type { HostParts, Resident } from '../../kernel/host/residents.ts'
 import { useOf } from '../../kernel/storage/compaction/uses.ts'
 import { type DueActor, FIRST_DUE } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
+import type { PassiveActor } from '../../kernel/storage/read/passive.ts'
 import { restore } from '../../kernel/storage/read/restore.ts'
 import { within } from '../../ports/timing.ts'
 import {
@@ -20,6 +21,7 @@ import {
   type HostedWorkflows,
   oldestOf,
   placeInList,
+  type WorkflowListPosition,
   type WorkflowsWanted,
 } from './open-workflow-requests.ts'
 import { type StepEntry, workflowsIn } from './workflow-table.ts'
@@ -30,13 +32,20 @@ const FORGET_MS = 60_000
 const NAMES_PER_PAGE = 1000
 /** Few, because the actors' states are in memory together, and their sizes are not known before. */
 const READS_AT_A_TIME = 8
+/** Checking this many actors for a change takes about a millisecond. */
+const CHECKS_PER_TURN = 2000
 const MOST_WAITS = 3
 const ERROR_LENGTH = 200
 
+type RecordNumber = Pick<PassiveActor, 'incarnation' | 'sequence'>
+
+const isSameRecord = (a: RecordNumber | undefined, b: RecordNumber | undefined): boolean =>
+  a !== undefined && a.incarnation === b?.incarnation && a.sequence === b.sequence
+
 interface ShardCensus {
   readonly shard: ShardEntry
-  /** Identifies the record that was read. Undefined if the actor was awake. */
-  readonly record: string | undefined
+  /** The record that was read. Undefined if the name had none. */
+  readonly record: RecordNumber | undefined
   /** The record was in a segment. It stays the newest until the shard's segments change, or the actor comes into memory. */
   readonly isInSegment: boolean
   readonly workflows: readonly OpenWorkflow[]
@@ -67,6 +76,8 @@ export class WorkflowCensus {
     const doubt = await within(clock, this.#counting, COUNT_WAIT_MS, 'it is still counting')
     const counts = new Map<string, WorkflowCount>()
     let page: OpenWorkflow[] = []
+    /** Once the page is full: the place of its last workflow. */
+    let end: WorkflowListPosition | undefined
     for (const { shard, workflows } of counted.values()) {
       if (mesh.registry?.shards.get(shard.key)?.owner !== boot) continue
       for (const each of workflows) {
@@ -79,9 +90,13 @@ export class WorkflowCensus {
           oldestAt: each.startedAt,
         })
         if (each.type !== (type ?? each.type) || each.method !== (method ?? each.method)) continue
-        if (after === undefined || comparePlaces(placeInList(each), after) > 0) page.push(each)
+        const place = placeInList(each)
+        if ((!after || comparePlaces(place, after) > 0) && (!end || comparePlaces(place, end) < 0))
+          page.push(each)
       }
-      if (page.length > 2 * limit) page = oldestOf(page, limit)
+      if (page.length <= 2 * limit) continue
+      page = oldestOf(page, limit)
+      end = page.map(placeInList).at(-1)
     }
     return { counts: [...counts.values()], workflows: oldestOf(page, limit), doubt }
   }
@@ -93,28 +108,41 @@ export class WorkflowCensus {
 
   /** Brings `counted` up to date. Resolves with the reason why workflows may be missing, or with an empty text. */
   async #count(counted: Map<ActorKey, ShardCensus>): Promise<string> {
-    const { residents, mesh } = this.#init
+    const { residents, mesh, slicing } = this.#init
     const names = await this.#candidates()
     let doubt = names.size > MOST_ACTORS ? `it counts those of only ${MOST_ACTORS} actors` : ''
     for (const key of counted.keys()) if (!names.has(key)) counted.delete(key)
+    const changed: ActorKey[] = []
+    let checked = 0
+    for (const key of names) {
+      if (!this.#isUnchanged(key, counted.get(key))) changed.push(key)
+      if (++checked % CHECKS_PER_TURN === 0) await slicing.pause()
+    }
     const read = async (key: ActorKey): Promise<void> => {
-      const [before, shard] = [counted.get(key), residents.shardOf(key)]
-      if (shard === undefined) return
-      if (before?.isInSegment && before.shard.segments === shard.segments && !residents.inMemory(key, shard))
-        return
+      if (residents.shardOf(key) === undefined) return
       try {
-        counted.set(key, await residents.with(key, (resident) => this.#read(resident, before)))
+        counted.set(key, await residents.with(key, (resident) => this.#read(resident, counted.get(key))))
       } catch (error) {
         doubt ||= `${key} cannot be read: ${reasonOf(error)}`
       }
     }
-    for (const left = names.values(); ;) {
+    for (const left = changed.values(); ;) {
       const some = Array.from({ length: READS_AT_A_TIME }).flatMap(() => left.next().value ?? [])
       if (this.#counted !== counted) return 'its count was interrupted'
       if (some.length === 0) return doubt
       await mesh.background.spendAwaited('backfill', some.length)
       await Promise.all(some.map(read))
     }
+  }
+
+  /** Whether `before` still holds, as far as memory can tell. After an accepted loss, a record's number may be used again. */
+  #isUnchanged(key: ActorKey, before: ShardCensus | undefined): boolean {
+    const { residents } = this.#init
+    const shard = before && residents.shardOf(before.shard.key)
+    if (before === undefined || shard?.epoch !== before.shard.epoch) return false
+    const resident = residents.inMemory(key, shard)
+    if (resident === undefined) return before.isInSegment && before.shard.segments === shard.segments
+    return shard.losses === before.shard.losses && isSameRecord(before.record, resident.last)
   }
 
   /** The actors that may have workflows. Some turn out to have none, because a newer record has ended them. */
@@ -153,15 +181,11 @@ export class WorkflowCensus {
     before: ShardCensus | undefined,
   ): Promise<ShardCensus> {
     const log = activation?.log.now
-    if (log !== undefined || last === undefined)
-      return {
-        shard,
-        record: undefined,
-        isInSegment: false,
-        workflows: log ? openIn(key, log.taskQueue) : [],
-      }
-    const found = { shard, record: `${last.incarnation} ${last.sequence}`, isInSegment: newest !== undefined }
-    if (before?.record === found.record) return { ...found, workflows: before.workflows }
+    if (last === undefined) return { shard, record: undefined, isInSegment: false, workflows: [] }
+    const record = { incarnation: last.incarnation, sequence: last.sequence }
+    if (log !== undefined) return { shard, record, isInSegment: false, workflows: openIn(key, log.taskQueue) }
+    const found = { shard, record, isInSegment: newest !== undefined }
+    if (before && isSameRecord(before.record, record)) return { ...found, workflows: before.workflows }
     if (last.absence || (newest?.wakeAt !== undefined && !newest.hasWaitingWork))
       return { ...found, workflows: [] }
     const { taskQueue, bytes } = await restore(
