@@ -255,7 +255,8 @@ export class HistoryReader {
   ): Promise<ReadonlyMap<number, boolean>> {
     const known = new Map<number, boolean>()
     // A record whose journals are only out of reach counts as restorable.
-    const isKept = (line: FoundHistoryLine): Promise<boolean> =>
+    const isKept = async (line: FoundHistoryLine): Promise<boolean> =>
+      (await this.#isInPresentChain(entry, line).catch(() => false)) ||
       this.#chainUpTo(entry, line, search).then(Boolean, (error) => !(error instanceof OmittedBody))
     for (const line of page.toReversed()) {
       const { kind, sequence, base } = line
@@ -263,6 +264,27 @@ export class HistoryReader {
       else known.set(sequence, !line.isOmitted)
     }
     return known
+  }
+
+  /**
+   * Whether the inventories show the record in the actor's last chain of a live journal. That saves reading all records since its
+   * snapshot, which may be as large as the state. False if only those records can tell.
+   */
+  async #isInPresentChain({ key, incarnation }: ActorEntry, line: FoundHistoryLine): Promise<boolean> {
+    const { mesh, reader } = this.#init
+    const { ordinal, length } = line.copy
+    const journal = mesh.registry?.journals.values().find((each) => each.ordinal === ordinal)
+    const shard = mesh.registry?.shards.of(key)
+    if (journal === undefined || shard === undefined) return false
+    const own = { journal: journal.key, ordinal, length, epoch: line.epoch }
+    const earlier = shard.segments.filter(
+      (each) => each.epoch < own.epoch || (each.epoch === own.epoch && each.ordinal < ordinal),
+    )
+    const newest = await newestOf(reader, key, [own, ...earlier], {})
+    const isOfLine =
+      newest?.segment === own && newest.incarnation === incarnation && newest.epoch === line.epoch
+    // Another chain may end in the block in which this one begins.
+    return isOfLine && newest.blocks[0]! < line.blockNumber && line.sequence <= newest.sequence
   }
 
   /**

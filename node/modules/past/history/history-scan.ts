@@ -32,6 +32,8 @@ export interface HistoryLine {
   readonly sequence: number
   readonly epoch: number
   readonly kind: RecordKind
+  /** The number of the block in which it begins. */
+  readonly blockNumber: number
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
   /** Size of its body. */
@@ -64,7 +66,7 @@ export async function historyOf(
 ): Promise<readonly HistoryLine[]> {
   const lines: HistoryLine[] = []
   const parts = new Map<string, { readonly seen: number; readonly bytes: number }>()
-  for await (const [block, entries] of newestFirst(copy, request))
+  for await (const [block, entries, blockNumber] of newestFirst(copy, request))
     for (const entry of entries.toReversed()) {
       const key = `${entry.epoch} ${entry.sequence}`
       const { seen, bytes } = parts.get(key) ?? { seen: 0, bytes: 0 }
@@ -72,7 +74,8 @@ export async function historyOf(
       // Skip a record whose last parts are beyond the copy's length, because it is not committed.
       if (entry.part !== entry.parts - now.seen) continue
       parts.set(key, now)
-      if (entry.part === 0 && lines.push(lineOf(entry, now.bytes, block)) >= request.limit) return lines
+      if (entry.part === 0 && lines.push(lineOf(entry, now.bytes, block, blockNumber)) >= request.limit)
+        return lines
     }
   return lines
 }
@@ -99,7 +102,7 @@ export async function fragmentUpTo(
 async function* newestFirst(
   copy: ReadableJournal,
   { actor, incarnation, before }: Omit<HistoryRequest, 'limit'>,
-): AsyncGenerator<readonly [Uint8Array, readonly BlockEntry[]]> {
+): AsyncGenerator<readonly [Uint8Array, readonly BlockEntry[], blockNumber: number]> {
   const ownIn = (block: Uint8Array) =>
     (headerOf(block).get(actor) ?? []).filter((entry) => entry.incarnation === incarnation)
   let places: readonly number[] = []
@@ -112,17 +115,20 @@ async function* newestFirst(
     if (first.sequence < before) low = probe
     else end = probe
   }
-  for (let some = 2; end > 0; end -= some, some = Math.min(2 * some, READ_BLOCKS))
-    for (const block of (await copy.read(places.slice(Math.max(0, end - some), end))).toReversed())
-      yield [block, ownIn(block).filter(({ sequence }) => sequence < before)]
+  for (let some = 2; end > 0; end -= some, some = Math.min(2 * some, READ_BLOCKS)) {
+    const blockNumbers = places.slice(Math.max(0, end - some), end)
+    for (const [n, block] of [...(await copy.read(blockNumbers)).entries()].reverse())
+      yield [block, ownIn(block).filter(({ sequence }) => sequence < before), blockNumbers[n]!]
+  }
 }
 
-function lineOf(entry: BlockEntry, bytes: number, block: Uint8Array): HistoryLine {
+function lineOf(entry: BlockEntry, bytes: number, block: Uint8Array, blockNumber: number): HistoryLine {
   const { sequence, epoch, kind, at, note, tags } = entry
   const common = {
     sequence,
     epoch,
     kind,
+    blockNumber,
     at,
     bytes,
     isOmitted: isOmitted(entry),
