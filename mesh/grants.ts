@@ -159,6 +159,7 @@ export const GRANTS = {
     scan: HOSTS,
     tail: HOSTS,
     vouch: HOSTS,
+    shardNames: HOSTS,
     states: HOSTS,
     piece: HOSTS,
     shape: HOSTS,

@@ -32,6 +32,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     'restores that know transactions, and make calls wait',
     'errors for the writes of a method whose trail is too large',
     'fewer requests of an idle mesh to its bucket',
+    'reading all states of a type by its shards',
   ],
 }
 

@@ -1,5 +1,5 @@
 // Changes and deletes indexed actors under crashes, partitions and deployments, with journals so small that compaction never
-// rests. Indexes, their counts, stored states, watches and a reader of the feed are compared with what calls say.
+// rests. Indexes, their counts, stored states, watches, scans and a reader of the feed are compared with what calls say.
 
 import { isDeepStrictEqual } from 'node:util'
 import { Actor } from '../../node/api/actor.ts'
@@ -20,6 +20,7 @@ const NAMES = [
   ['f', 'g'],
 ]
 const CHANGES_PER_CLIENT = 7
+const SCANS = 4
 const EMAILS = ['x@', 'y@', 'z@']
 const TAGS = ['red', 'green']
 const END_MS = 180_000
@@ -82,6 +83,9 @@ class IndexesRun extends AppRun {
   #watched: readonly IndexRow[] | undefined
   #watchedCounts: CountsPage['rows'] | undefined
   #stamp = 0
+  /** The number of changes that were begun, and the number of each actor's last one. */
+  #changes = 0
+  readonly #lastChanges = new Map<string, number>()
   /** The share of claims that do not reach their replica, so that their owners ask another arbiter. */
   readonly #lostClaims = pick(this.random, [0, 0, 0.3])
 
@@ -141,6 +145,7 @@ class IndexesRun extends AppRun {
   async play(): Promise<void> {
     await this.begin()
     void this.#readFeed()
+    const scans = this.#scan()
     void this.ask(async (runtime) => {
       for await (const { rows } of runtime.index('User', 'tags').watch()) this.#watched = rows
     })
@@ -148,7 +153,10 @@ class IndexesRun extends AppRun {
       for await (const { rows } of runtime.index('User', 'marks').watchCounts(EACH_TAG))
         this.#watchedCounts = rows
     })
-    await this.mesh.await(Promise.all([this.#strike(), ...NAMES.map((names) => this.#work(names))]), END_MS)
+    await this.mesh.await(
+      Promise.all([this.#strike(), scans, ...NAMES.map((names) => this.#work(names))]),
+      END_MS,
+    )
     await this.mesh.await(this.#check(), END_MS)
   }
 
@@ -212,6 +220,7 @@ class IndexesRun extends AppRun {
   /** Without `changes`, deletes the actor. Undefined if the address is taken. */
   async #change(name: string, changes: Partial<State> | undefined): Promise<State | undefined> {
     let attempts = 0
+    this.#lastChanges.set(name, ++this.#changes)
     this.#settled.delete(name)
     const state = await this.ask(async (runtime) => {
       if (++attempts > 1) this.#abandoned.add(name)
@@ -249,6 +258,34 @@ class IndexesRun extends AppRun {
     for (;;) {
       await this.pause(this.random() ** 2 * 800)
       await this.ask(read)
+    }
+  }
+
+  /** Reads all states from the beginning, at times in several loops. Each actor that was settled all the while must be right. */
+  async #scan(): Promise<void> {
+    for (let n = 0; n < SCANS; n++) {
+      await this.pause(this.random() * 600)
+      const before = new Map(this.#settled)
+      const changes = this.#changes
+      const states = new Map<string, unknown>()
+      let after: string | undefined
+      let present: object
+      /** Resolves with true at the end of the feed. */
+      const read = async (runtime: Runtime): Promise<boolean> => {
+        const feed = runtime.queries.changes('User', { after, follow: false })
+        present = feed
+        for await (const { name, state = NO_STATE, cursor } of feed) {
+          if (present !== feed) return false // Its process has ended.
+          states.set(name, state)
+          after = cursor
+          if (this.random() < 0.2) return false
+        }
+        return true
+      }
+      while (!(await this.ask(read))) await this.pause(this.random() ** 2 * 400)
+      for (const [name, state] of before)
+        if (this.#lastChanges.get(name)! <= changes)
+          this.#compare(`${name} in a scan`, states.get(name) ?? NO_STATE, state)
     }
   }
 

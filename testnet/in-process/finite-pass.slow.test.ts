@@ -1,10 +1,11 @@
 // A pass over the change feed with `follow: false`, while the mesh changes under it.
 
-import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { Change } from '../../node/api/indexes.ts'
 import { PastLogs } from '../../node/modules/past/index.ts'
+import { NameLists } from '../../node/modules/queries/index.ts'
 import { Background } from '../../node/scheduling/background.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 import { runtimeMesh } from './test-support/runtime-mesh.ts'
@@ -103,7 +104,13 @@ test('overlapping calls of next get each change once', async () => {
   expect((await changes.next()).done).toBe(true)
 })
 
-describe('[finite-pass-keeps-cut], [finite-pass-names-once]', () => {
+describe.each(['shards', 'journals'])('[finite-pass-keeps-cut], [finite-pass-names-once], by %s', (way) => {
+  beforeEach(() => {
+    if (way === 'shards') return undefined
+    const list = vi.spyOn(NameLists.prototype, 'of').mockResolvedValue(undefined)
+    return () => list.mockRestore()
+  })
+
   const FAULTS = {
     'a deployment': (mesh: TestMesh) => mesh.deploy(),
     'a migration': (mesh: TestMesh) => mesh.deploy({ actors: { Account: Migrated } }),

@@ -23,7 +23,7 @@ import type { HostServices } from '../activation/shared/services.ts'
 import { type Answer, MOVED } from '../messages/frames.ts'
 import type { RewrittenActor, StoredName } from '../storage/compaction/parts.ts'
 import { type PassiveActor, passiveOf } from '../storage/read/passive.ts'
-import { type NewestRecords, newestOf } from '../storage/read/restore.ts'
+import { type NewestRecords, newestOf, newestOfMany } from '../storage/read/restore.ts'
 import type { WakeUps } from '../task-queue/alarm-clock.ts'
 import { entryIn, NO_INCARNATION } from '../type/actor-entry.ts'
 import type { ActorTypes } from '../type/known-types.ts'
@@ -45,6 +45,12 @@ export interface HostParts extends HostInit {
 }
 
 export type Resident = StoredName<Activation>
+
+/** The result of looking a name up in the segments of `shard`. */
+export interface Lookup {
+  readonly shard: ShardEntry
+  readonly newest: NewestRecords | undefined
+}
 
 export interface ResidentsDelegate extends Pick<ActivationInit, 'standIn' | 'use' | 'modules'> {
   deleted(): void
@@ -217,6 +223,11 @@ export class Residents {
     return epoch === shard.epoch && this.hasNamesOf(journal)
   }
 
+  /** The segments in which a name has to be looked up if memory lacks it. */
+  unreadIn(shard: ShardEntry): readonly Segment[] {
+    return shard.segments.filter((segment) => !this.isInMemory(segment, shard))
+  }
+
   /** Like {@link isInMemory}, for all segments in `journal` that are from their shard's current epoch. */
   hasNamesOf(journal: LogKey): boolean {
     return (
@@ -237,9 +248,36 @@ export class Residents {
     return { key, shard, activation, last, journal, newest, written: last?.written }
   }
 
+  /** What {@link with} would pass on at once. Undefined if the name is locked, or if it needs a lookup, or a newer one. */
+  atHand(key: ActorKey, shard: ShardEntry, found?: Lookup): Resident | undefined {
+    const tenure = this.#findTenure(shard)
+    if (tenure?.locked.has(key)) return undefined
+    const resident = this.inMemory(key, shard)
+    // The lookup holds only if the segments are unchanged. A record written meanwhile is in memory, or in a new segment.
+    if (resident !== undefined || found?.shard.segments !== shard.segments) return resident
+    const { newest } = found
+    const activation = tenure?.awake.get(key)
+    return { key, shard, activation, last: newest, journal: newest?.journal, newest, written: newest }
+  }
+
+  /** Looks many names up together, for {@link atHand}. Leaves out those that need a lookup of their own. */
+  async lookUpAll(keys: readonly ActorKey[]): Promise<ReadonlyMap<ActorKey, Lookup>> {
+    const lookups = new Map<ActorKey, Lookup>()
+    const lookUp = async (shard: ShardEntry, its: readonly ActorKey[]): Promise<void> => {
+      for (const [key, newest] of await newestOfMany(this.#init.reader, its, this.unreadIn(shard)))
+        lookups.set(key, { shard, newest })
+    }
+    const byShard = Map.groupBy(keys, (key) => this.shardOf(key))
+    // If a segment cannot be read, the lookup of a single name says why.
+    await Promise.allSettled(
+      Array.from(byShard, ([shard, its]) => shard && its.length > 1 && lookUp(shard, its)),
+    )
+    return lookups
+  }
+
   /** Looks the name up if necessary, and passes it to `work`. Rejects if a segment is unreadable, or the shard is not here. */
   async with<Result>(key: ActorKey, work: (resident: Resident) => Result | Promise<Result>): Promise<Result> {
-    let found: { readonly shard: ShardEntry; readonly newest: NewestRecords | undefined } | undefined
+    let found: Lookup | undefined
     for (;;) {
       const shard = this.shardOf(key)
       if (shard === undefined) throw new MeshError('MESH_UNAVAILABLE', `${key} is not hosted here`)
@@ -248,18 +286,10 @@ export class Residents {
         await locked
         continue
       }
-      const resident = this.inMemory(key, shard)
+      const resident = this.atHand(key, shard, found)
       if (resident !== undefined) return work(resident)
-      // The lookup holds only if the segments are unchanged. A record written meanwhile is in memory, or in a new segment.
-      if (found?.shard.segments === shard.segments) {
-        const { newest } = found
-        const activation = this.#findTenure(shard)?.awake.get(key)
-        const journal = newest?.journal
-        return work({ key, shard, activation, last: newest, journal, newest, written: newest })
-      }
       try {
-        const unread = shard.segments.filter((segment) => !this.isInMemory(segment, shard))
-        found = { shard, newest: await newestOf(this.#init.reader, key, unread, shard) }
+        found = { shard, newest: await newestOf(this.#init.reader, key, this.unreadIn(shard), shard) }
       } catch (error) {
         // If the segments have changed, look again: the unreadable one may have been dropped.
         if (this.shardOf(key)?.segments === shard.segments) throw error

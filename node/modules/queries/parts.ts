@@ -13,6 +13,13 @@ import type { RecentCommits } from '../watches/recent-commits.ts'
 import type { BootRequests } from './boot-requests.ts'
 import type { Selection } from './query-requests.ts'
 
+/** Implemented and explained in feed/shard-names.ts. */
+export interface WalkNames {
+  of(walk: string, type: string, after: string): Promise<readonly ActorKey[] | undefined>
+  drop(walk: string): void
+  stop(): void
+}
+
 export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'checkOpen'> {
   readonly store: LogStore
   readonly pastLogs: PastLogs
@@ -24,6 +31,7 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   readonly stateInput: (actor: ActorKey, info: TypeInfo | undefined) => InputSource
   readonly requests: BootRequests
   readonly readers: Readers
+  readonly nameLists: WalkNames
   /** A single peer answers many reads from memory. Without turns, a loop of such reads would starve the event loop. */
   readonly turns: ActorTurns
   readonly elsewhere: Elsewhere

@@ -26,6 +26,7 @@ import { ChangedRows } from './feed/changed-rows.ts'
 import { changesOf, type Followed, type RelayedBatch, relayedChangesOf } from './feed/changes.ts'
 import { FeedService } from './feed/feed-service.ts'
 import { JournalTails } from './feed/journal-tails.ts'
+import { NameLists } from './feed/shard-names.ts'
 import { Migrator } from './migration/migrator.ts'
 import { Trials } from './migration/trials.ts'
 import { type QueryParts, Readers } from './parts.ts'
@@ -70,6 +71,7 @@ export class Queries implements Module {
     { rows = new MemoryTable(), harness }: QueriesOptions,
   ) {
     const init = past.parts
+    const requests = new BootRequests(init.mesh, init.clock)
     const parts: QueryParts = {
       ...init,
       firstActors: async (type, limit) => {
@@ -84,7 +86,8 @@ export class Queries implements Module {
       elsewhere: new Elsewhere(init),
       readers: new Readers(),
       turns: new ActorTurns(init.clock, init.pause),
-      requests: new BootRequests(init.mesh, init.clock),
+      requests,
+      nameLists: new NameLists({ ...init, requests }),
     }
     this.#parts = parts
     this.#subscriptions = watches.subscriptions
@@ -225,5 +228,6 @@ export class Queries implements Module {
     this.replicas.stop()
     this.migrator.stop()
     this.#parts.requests.stop()
+    this.#parts.nameLists.stop()
   }
 }

@@ -21,8 +21,9 @@ import type { Ballot } from '../../../mesh/log-types.ts'
 import type { IndexStatus } from '../../api/indexes.ts'
 import { requestToEachHost, requestType } from '../../driver/mesh-handle.ts'
 import { type Ticket, ticket } from '../../driver/parcels.ts'
-import { log, name, singleActor } from '../../driver/registry-shapes.ts'
+import { actor, log, name, singleActor } from '../../driver/registry-shapes.ts'
 import { attempt, type TransactionAttempt } from '../../kernel/messages/transaction-frames.ts'
+import type { Extent } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
 
 /** A writer holds a {@link TAIL} with `after` for at most this long, so that a reader soon notices a lost connection. */
 export const TAIL_WAIT_MS = 3000
@@ -32,6 +33,8 @@ export const WATCH_WAIT_MS = 30_000
 export const NAMES_PER_BATCH = 128
 /** Names in one {@link STATES} of a scan that somebody waits for. A request costs as much as dozens of small states. */
 export const NAMES_PER_BULK = 8 * NAMES_PER_BATCH
+/** Names in one {@link STATES} of a walk, which no owner of 0.6 gets. The more it has, the more of them share a block. */
+export const NAMES_PER_WALK = 4 * NAMES_PER_BULK
 export const MOST_ROWS = 1000
 /** The most shared keys that the status of a unique index lists. */
 export const MOST_DUPLICATES = 100
@@ -128,7 +131,7 @@ export interface StatesRequest {
   readonly ticketWithinMs?: number | undefined
 }
 
-const actors: ShapeReader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_BULK)
+const actors: ShapeReader<StatesRequest['actors']> = list(tuple(singleActor, count), NAMES_PER_WALK)
 
 /** To the owner of the actors. The answer has the states of the first few, and none if the reader's link is busy. */
 export const STATES = requestType(
@@ -142,6 +145,29 @@ export const STATES = requestType(
     ticketWithinMs: optional(amount()),
   }),
   (answer): Uint8Array | Ticket => (ArrayBuffer.isView(answer) ? bytes(answer) : ticket(answer)),
+)
+
+export interface ShardNamesRequest {
+  readonly shards: readonly (readonly [shard: ActorKey, epoch: number])[]
+  /** Only the keys that follow this text are wanted. */
+  readonly after: string
+}
+
+export interface ShardNames {
+  /** The actors that the owner has in memory, awake or asleep, in order. */
+  readonly names: readonly ActorKey[]
+  /** The journals that have all other actors of the shards. */
+  readonly others: readonly Extent[]
+}
+
+/** To the owner of the shards (feed/shard-names.ts). */
+export const SHARD_NAMES = requestType(
+  'shardNames',
+  object<ShardNamesRequest>({ shards: list(tuple(actor, count)), after: text() }),
+  object<ShardNames>({
+    names: list(text<ActorKey>()),
+    others: list(object<Extent>({ journal: log, ordinal: count, length: count })),
+  }),
 )
 
 export interface TailRequest {

@@ -79,7 +79,7 @@ export interface NameTraces {
 
 const sets = new WeakMap<readonly number[], ReadonlySet<number>>()
 /** Cached by identity, because the inventory on disk answers with the same long list until its cold segments change. */
-function setOf(ordinals: readonly number[]): ReadonlySet<number> {
+export function setOf(ordinals: readonly number[]): ReadonlySet<number> {
   const set = sets.get(ordinals) ?? new Set(ordinals)
   sets.set(ordinals, set)
   return set
@@ -145,13 +145,19 @@ export class JournalReader {
     return length === 0 || (await this.#store.length(journal)) <= length / 2 ? 0 : this.#store.size(journal)
   }
 
-  // The next six ask the local `Inventories`, which explains them, and then other replicas. They throw SegmentUnreachable.
+  // The next seven ask the local `Inventories`, which explains them, and then other replicas. They throw SegmentUnreachable.
 
   traces(extent: Extent, actor: ActorKey): Promise<NameTraces> {
     return this.fromCopy(
       extent.journal,
       () => this.#tracesAt(this.#mesh.self, extent, actor),
       async (peer) => must(await this.#tracesAt(peer, extent, actor), 'the answer of another peer'),
+    )
+  }
+
+  tracesOfMany(extent: Extent, names: readonly ActorKey[]): Promise<TraceRows> {
+    return this.#fromInventory(TRACES, { ...extentOf(extent), actors: names }, () =>
+      this.#inventories.find(extent, names),
     )
   }
 

@@ -89,6 +89,11 @@ export class RecordCache {
     this.#maxBytes = maxBytes
   }
 
+  /** Whether another actor, or its state, would push out none. */
+  get hasRoom(): boolean {
+    return this.#lru.weight + 2 * (MOST_BYTES + OVERHEAD_BYTES) <= this.#maxBytes
+  }
+
   /** The blocks of the chain that ends with `last`. They are new views, because a decoded header lives as long as its block. */
   get(actor: ActorKey, last: ChainFragment): readonly Uint8Array[] | undefined {
     const cached = this.#use(actor, last)

@@ -18,8 +18,9 @@ import { must } from '../../../../mesh/invariant.ts'
 import { sameClass } from '../../../../mesh/registry/class.ts'
 import type { RegistryState, Segment, ShardEntry } from '../../../../mesh/registry/types.ts'
 import type { PlacedTrace } from '../inventory/cold-segment-inventory.ts'
+import type { TraceRows } from '../inventory/journal-requests.ts'
 import { type HeavyStates, type StateLoad, weightOfActor } from './heavy-states.ts'
-import type { JournalReader, NameTraces } from './journal-reader.ts'
+import { type JournalReader, type NameTraces, setOf } from './journal-reader.ts'
 
 /** Restating this many bytes blocks the event loop for tens of milliseconds. Beyond it, a snapshot is made, in slices. */
 const MOST_RESTATED_BYTES = 16 * 1024 * 1024
@@ -34,6 +35,8 @@ export interface RestoringServices {
   readonly slicing: Pick<Slicing, 'pause'>
   /** Left out by readers that drop the state at once, and bound their loads themselves. */
   readonly heavy?: HeavyStates
+  /** For a scan that may well be repeated: its records are cached, as long as they push out no others. */
+  readonly fillsCache?: boolean
 }
 
 /** The newest records of a name. */
@@ -122,6 +125,37 @@ export async function newestOf(
   return undefined
 }
 
+/**
+ * Like {@link newestOf} for many names of one shard, with one request for each segment. Leaves out the names that need more: those
+ * whose chain has several fragments, and those that may be in an unreadable block.
+ */
+export async function newestOfMany(
+  reader: JournalReader,
+  actors: readonly ActorKey[],
+  segments: readonly Segment[],
+): Promise<ReadonlyMap<ActorKey, NewestRecords | undefined>> {
+  const found = new Map<ActorKey, NewestRecords | undefined>()
+  const left = new Set(actors)
+  const answers: TraceRows[] = []
+  for (const segment of newestFirst(segments)) {
+    if (segment.length === 0 || left.size === 0) continue
+    // A replica answers for all its cold segments at once.
+    const known = answers.find(({ ordinals }) => setOf(ordinals).has(segment.ordinal))
+    const answer = known ?? (await reader.tracesOfMany(segment, [...left]))
+    if (known === undefined && answer.ordinals.length > 1) answers.push(answer)
+    const unanswered = new Set(known ? [] : left)
+    for (const [actor, traces] of answer.rows) {
+      unanswered.delete(actor)
+      const trace = traceIn(traces, segment)
+      if (trace && left.delete(actor) && !trace.base)
+        found.set(actor, { ...trace, journal: segment.journal, before: undefined, segment })
+    }
+    for (const actor of unanswered) left.delete(actor)
+  }
+  for (const actor of left) found.set(actor, undefined)
+  return found
+}
+
 export const brokenChain = (actor: ActorKey, sequence: number): Error =>
   new Error(`record ${sequence} of ${actor} builds on records that no segment of its shard has`)
 
@@ -150,7 +184,7 @@ async function fragmentBefore(
 
 /** Reads the state at the end of a chain. With `isScan`, the records are not cached. Throws SegmentUnreachable. */
 export async function restore(
-  { reader, makeRef, slicing, heavy }: RestoringServices,
+  { reader, makeRef, slicing, heavy, fillsCache }: RestoringServices,
   actor: ActorKey,
   last: ChainFragment & Pick<ActorIdentity, 'incarnation'>,
   isScan = false,
@@ -162,7 +196,8 @@ export async function restore(
     const restored = await inSlices(replaying({ actor, incarnation, epoch }, blocks, makeRef), slicing.pause)
     if (restored?.sequence !== sequence)
       throw new Error(`record ${sequence} of ${actor} is not where it should be in ${journal}`)
-    if (cached === undefined && !isScan) reader.records.read(actor, last, blocks)
+    const isKept = !isScan || (fillsCache && reader.records.hasRoom)
+    if (cached === undefined && isKept) reader.records.read(actor, last, blocks)
     return restored
   }
   if (cached !== undefined) return decode(cached)

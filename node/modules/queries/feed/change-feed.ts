@@ -17,6 +17,13 @@
 // states together with their lengths, while a quorum confirms that there are no other writers. An index gets the rows that were
 // made with each change instead (changed-rows.ts). A writer with nothing new is not asked at all (quiet-journals.ts).
 //
+// An app that begins without a cursor wants all states, and the journals would only be a long way to their names. So its first pass
+// is a *walk*: it takes the cut, lists the names of the type's shards (shard-names.ts), and asks for their states in that order.
+// Meanwhile its cursor has the last name. Then the reader has all that is in the cut, and goes on from there like any other.
+//
+// - [walk-follows-cut] A walk catches up with the registry after it has taken its cut. Otherwise a shard could move in between, and
+//   the cut could have a change by its new owner, which neither the former owner nor a later pass would give.
+// - [walk-lists-first] A walk lists all names before it gives a state. So a loop that creates actors does not meet them, and ends.
 // - [feed-misses-nothing] After a pass, the reader has every change that was acknowledged before it began. A journal that
 //   no shard of the type needs is passed over, because its actors were copied before the cut. If one is retired during the
 //   pass, the pass fails, and the next one takes a new cut.
@@ -27,7 +34,15 @@
 // - [copies-are-no-changes] A record that only repeats a state is left out, if a complete pass has covered that change.
 
 import type { BlockPosition } from '../../../../checkpoint/records/records.ts'
-import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../../mesh/ids.ts'
+import { placeOf } from '../../../../checkpoint/store/sorted-table.ts'
+import {
+  type ActorKey,
+  actorKey,
+  type BootId,
+  type LogKey,
+  nameOfActor,
+  typeOfActor,
+} from '../../../../mesh/ids.ts'
 import type { JournalEntry, RegistryState } from '../../../../mesh/registry/types.ts'
 import { SilentPeer } from '../../../driver/mesh-handle.ts'
 import { openSegments } from '../../../kernel/storage/read/restore.ts'
@@ -39,6 +54,7 @@ import {
   type Mention,
   NAMES_PER_BATCH,
   NAMES_PER_BULK,
+  NAMES_PER_WALK,
   SCAN,
   type Scanned,
   type ScanRequest,
@@ -55,9 +71,11 @@ import {
   covers,
   eraOf,
   type FeedCursor,
+  mayWalk,
   NOTHING,
   offsetOf,
   reachOf,
+  textInWalk,
   textOfCursor,
   textsOfCursors,
 } from './cursor.ts'
@@ -73,6 +91,9 @@ const IDLE_PASS_MS = 30_000
 const MOST_AHEAD = 10_000
 /** The assumed size of a block, for the progress through a journal whose size the registry does not know yet. */
 const BLOCK_BYTES = 1024
+
+/** A walk asks for few states at first, because its reader may want no more. Each further step has four times as many. */
+const WALK_STEP = { first: 256, most: 3 * NAMES_PER_WALK }
 
 /** The polls of a round begin together and run out together, so those for one machine share their frames (driver/requests.ts). */
 interface PollRound {
@@ -115,6 +136,8 @@ export interface PassEnd {
   readonly cut: JournalCut
   /** By ascending ordinal. From block `end` on, a journal has nothing of the type. `bytes` is about its size up to there. */
   readonly journals: readonly (readonly [key: LogKey, ordinal: number, end: number, bytes: number])[]
+  /** The names of its walk, once they are listed [walk-lists-first]. */
+  readonly names?: readonly ActorKey[] | undefined
 }
 
 interface PassGoal extends PassEnd {
@@ -175,6 +198,7 @@ export class ChangeFeed {
     const asking = { want: how.want, isFirstPass, isBackground: isFirstPass && !how.isAwaited }
     const goal = await (this.end && !this.#lastInCut ? this.#sameGoal(this.end) : this.#goal(how))
     if (how.keepsCut) this.end ??= { cut: goal.cut, journals: goal.journals }
+    if (isBulk(asking) && mayWalk(this.cursor!)) yield* this.#walk(asking)
     const early = this.#statesIn(goal.tails)
     for (const [journal, ordinal, to] of goal.journals) {
       let next: Promise<Scanned> | undefined
@@ -202,6 +226,55 @@ export class ChangeFeed {
     const { cut } = this.end ?? goal
     this.cursor = { era: this.cursor!.era, known: cut, read: cut }
     this.#passed = goal.id
+  }
+
+  /** Gives the states that the reader lacks of its first cut. If the names cannot be listed, it leaves that to the journals. */
+  async *#walk(asking: Omit<StatesRequest, 'actors'>): AsyncGenerator<FeedBatch> {
+    const { mesh, nameLists } = this.#parts
+    const { walked = '', ...start } = this.cursor!
+    const text = textOfCursor(start)
+    const after = actorKey(this.#type, walked)
+    await mesh.catchUp(ANSWER_MS) // [walk-follows-cut]
+    const listed = this.end?.names ?? (await nameLists.of(text, this.#type, after))
+    if (listed === undefined) {
+      this.cursor = start
+      return
+    }
+    if (this.end) this.end = { ...this.end, names: listed }
+    const names = listed.slice(placeOf(listed, `${after}\0`))
+    for await (const [actors, found] of this.#portions(stepsOf(names), asking, (some) =>
+      this.latest(some, asking),
+    )) {
+      const items: FeedItem[] = []
+      for (const [n, actor] of actors.entries())
+        if (exists(found[n]!))
+          items.push({ actor, latest: found[n]!, cursor: () => textInWalk(text, nameOfActor(actor)) })
+      const cursor = { ...start, walked: nameOfActor(actors.at(-1)!) }
+      yield { items, cursor }
+      this.cursor = cursor
+    }
+    this.cursor = { era: start.era, known: start.first!, read: start.first! }
+    nameLists.drop(text)
+  }
+
+  /** Pairs the entries of each step with their states, in the portions in which `statesOf` gives those. */
+  async *#portions<Entry>(
+    steps: readonly (readonly Entry[])[],
+    asking: Omit<StatesRequest, 'actors'>,
+    statesOf: (step: readonly Entry[]) => AsyncGenerator<readonly (Latest | null)[]>,
+  ): AsyncGenerator<readonly [readonly Entry[], readonly (Latest | null)[]]> {
+    let next: AsyncIterable<readonly (Latest | null)[]> | undefined
+    for (const [n, step] of steps.entries()) {
+      const left = [...step]
+      const portions = next ?? statesOf(step)
+      next = undefined
+      for await (const found of portions) {
+        const some = left.splice(0, found.length)
+        // The owner makes the next answer while the reader decodes this one. No name is in both [feed-never-goes-back].
+        if (isBulk(asking) && left.length === 0 && steps[n + 1]) next = begun(statesOf(steps[n + 1]!))
+        yield [some, found]
+      }
+    }
   }
 
   async #scan(asked: ScanRequest): Promise<Scanned> {
@@ -246,40 +319,44 @@ export class ChangeFeed {
 
   /**
    * The newest states of `actors`, in that order, with null for those that `how.unless` leaves out. They come in portions, so
-   * that memory holds only one answer of each owner. `found` has the states that are known already, and need no request.
+   * that memory holds only one answer of each owner. The states in `known` need no request.
    */
   async *latest(
     actors: readonly ActorKey[],
     how: Omit<StatesRequest, 'actors'>,
-    found = new Map<ActorKey, Latest | null>(),
+    known?: ReadonlyMap<ActorKey, Latest | null>,
   ): AsyncGenerator<readonly (Latest | null)[]> {
     const { mesh } = this.#parts
-    const placed = actors.flatMap((actor) => {
-      if (found.has(actor)) return []
+    /** By owner: the actors that it has yet to give, and their places in `actors`. */
+    const owed = new Map<BootId, { actors: (readonly [ActorKey, epoch: number])[]; places: number[] }>()
+    const found = actors.map((actor, place): Latest | null | undefined => {
+      if (known?.has(actor)) return known.get(actor)
       const shard = mesh.registry!.shards.of(actor)
-      if (shard === undefined) found.set(actor, [0, 0])
-      return shard === undefined ? [] : { actor, owner: shard.owner ?? mesh.boot, epoch: shard.epoch }
+      if (shard === undefined) return [0, 0]
+      const owner = shard.owner ?? mesh.boot
+      const its = owed.get(owner) ?? owed.set(owner, { actors: [], places: [] }).get(owner)!
+      its.actors.push([actor, shard.epoch])
+      its.places.push(place)
+      return undefined
     })
-    for (const left = new Set(actors); left.size > 0;) {
-      const byOwner = Map.groupBy(
-        placed.filter(({ actor }) => left.has(actor)),
-        ({ owner }) => owner,
-      )
+    /** By owner: the place of the last state that it has given. */
+    const given = new Map<BootId, number>()
+    for (let from = 0; from < actors.length;) {
       await Promise.all(
-        Array.from(byOwner, async ([owner, its]) => {
-          if (found.has(its[0]!.actor)) return
-          const asked = { ...how, actors: its.map(({ actor, epoch }) => [actor, epoch] as const) }
-          for (const [n, latest] of (await this.#states(owner, asked)).entries())
-            found.set(its[n]!.actor, latest)
+        Array.from(owed, async ([owner, its]) => {
+          if (its.actors.length === 0 || (given.get(owner) ?? -1) >= from) return
+          const states = await this.#states(owner, { ...how, actors: its.actors.slice(0, NAMES_PER_WALK) })
+          const places = its.places.splice(0, states.length)
+          its.actors.splice(0, states.length)
+          for (const [n, place] of places.entries()) found[place] = states[n]
+          given.set(owner, places.at(-1)!)
         }),
       )
-      const portion: (Latest | null)[] = []
-      for (const actor of left) {
-        if (!found.has(actor)) break
-        portion.push(found.get(actor) ?? null)
-        found.delete(actor)
-        left.delete(actor)
-      }
+      const gap = found.indexOf(undefined, from)
+      const to = gap < 0 ? actors.length : gap
+      const portion = found.slice(from, to) as (Latest | null)[]
+      found.fill(null, from, to)
+      from = to
       yield portion
     }
     this.#statesMs = ANSWER_MS
@@ -453,39 +530,41 @@ export class ChangeFeed {
     if (mentions.some(([actor, epoch]) => (mesh.registry!.shards.of(actor)?.epoch ?? 0) < epoch))
       await mesh.catchUp(ANSWER_MS)
     const size = isBulk(asking) ? NAMES_PER_BULK : NAMES_PER_BATCH
-    const statesFrom = (from: number) => {
-      const some = mentions.slice(from, from + size)
+    const statesOf = (some: readonly Mention[]) => {
       const actors = some.map(([actor]) => actor)
-      return begun(this.latest(actors, { ...asking, unless }, take(early, some)))
+      return this.latest(actors, { ...asking, unless }, take(early, some))
     }
-    let next: ReturnType<typeof statesFrom> | undefined
-    for (let from = 0; from < mentions.length; from += size) {
-      const left = mentions.slice(from, from + size)
-      const portions = next ?? statesFrom(from)
-      next = undefined
-      for await (const found of portions) {
-        const some = left.splice(0, found.length)
-        // The owner makes the next answer while the reader decodes this one. No name is in both [feed-never-goes-back].
-        if (isBulk(asking) && left.length === 0) next = statesFrom(from + size)
-        const ahead: (readonly [ActorKey, Latest])[] = []
-        const items = some.flatMap((mention, n): readonly FeedItem[] => {
-          const [actor, , incarnation, sequence, block, , changedAt] = mention
-          const latest = found[n]
-          const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [ordinal, block])
-          if (!latest || (isEarlier && !exists(latest) && !isHeld(latest))) return []
-          // Never skip the record of a deletion: only a cursor beyond that record stays valid when the tombstone is forgotten.
-          if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
-          return [{ actor, latest, cursor: () => textAfter(mention) }]
-        })
-        const cursor = cursorAt(offsetAfter(some.at(-1)!))
-        yield { items, cursor }
-        // Advance only after the `yield`, so that a reader that fails in this batch gets it again [feed-misses-nothing].
-        this.cursor = cursor
-        for (const [actor, [incarnation, sequence]] of ahead)
-          if (this.#ahead.size < MOST_AHEAD) this.#ahead.set(actor, [incarnation, sequence])
-      }
+    const steps = stepsOf(mentions, { first: size, most: size })
+    for await (const [some, found] of this.#portions(steps, asking, statesOf)) {
+      const ahead: (readonly [ActorKey, Latest])[] = []
+      const items = some.flatMap((mention, n): readonly FeedItem[] => {
+        const [actor, , incarnation, sequence, block, , changedAt] = mention
+        const latest = found[n]
+        const isEarlier = before.first !== undefined && covers(before.first, changedAt ?? [ordinal, block])
+        if (!latest || (isEarlier && !exists(latest) && !isHeld(latest))) return []
+        // Never skip the record of a deletion: only a cursor beyond that record stays valid when the tombstone is forgotten.
+        if (exists(latest) && latest[0] === incarnation && latest[1] > sequence) ahead.push([actor, latest])
+        return [{ actor, latest, cursor: () => textAfter(mention) }]
+      })
+      const cursor = cursorAt(offsetAfter(some.at(-1)!))
+      yield { items, cursor }
+      // Advance only after the `yield`, so that a reader that fails in this batch gets it again [feed-misses-nothing].
+      this.cursor = cursor
+      for (const [actor, [incarnation, sequence]] of ahead)
+        if (this.#ahead.size < MOST_AHEAD) this.#ahead.set(actor, [incarnation, sequence])
     }
   }
+}
+
+/** Cuts `entries` into steps of `first` entries, which grow up to `most`. */
+function stepsOf<Entry>(
+  entries: readonly Entry[],
+  { first, most } = WALK_STEP,
+): readonly (readonly Entry[])[] {
+  const steps: Entry[][] = []
+  for (let from = 0, size = first; from < entries.length; from += size, size = Math.min(4 * size, most))
+    steps.push(entries.slice(from, from + size))
+  return steps
 }
 
 /** Starts `generator` now, instead of when its first value is wanted. */

@@ -36,12 +36,6 @@ export interface Followed {
   readonly isUntyped: boolean
 }
 
-interface SizedChange {
-  readonly change: Omit<Change, 'cursor'>
-  /** The size of the encoded state. */
-  readonly bytes: number
-}
-
 interface ChangePassOptions {
   readonly follow: boolean
   readonly flush: boolean
@@ -136,31 +130,31 @@ function readerOf(
     }
   }
 
-  function changeOf({ actor, latest: [, , content] }: Omit<FeedItem, 'cursor'>): SizedChange {
+  function changeOf({ actor, latest: [, , content] }: FeedItem, cursor: string): Change {
     if (own && content && content.version > own.version)
       throw new MeshError(
         'BAD_INPUT',
         `the feed cannot go on with ${actor}: its state has version ${content.version} of ${type}, but the reader has version ${own.version}. Read it with the newer class`,
       )
     const { state, version, init, fields = [] } = content ? decodeState(parts, actor, content) : {}
-    const change = {
+    return {
       name: nameOfActor(actor),
       state,
       version,
       args: argumentsIn(init, parts.makeRef),
       fields,
+      cursor,
     }
-    return { change, bytes: content?.state?.[0].length ?? 0 }
   }
 
-  /** Takes the first few of `items`. A state that throws begins a batch, so that the reader gets all changes before it. */
-  function takeBatch(items: FeedItem[]): readonly Change[] {
+  /** The first few of `items`, from that one on. A state that throws begins a batch, so that the reader gets all changes before it. */
+  function batchOf(items: readonly FeedItem[], from: number): readonly Change[] {
     const batch: Change[] = []
     try {
-      for (let total = 0; items[0] && total < BATCH_BYTES; items.shift()) {
-        const { change, bytes } = changeOf(items[0])
-        batch.push(Object.assign(change, { cursor: items[0].cursor() }))
-        total += bytes
+      for (let total = 0; from + batch.length < items.length && total < BATCH_BYTES;) {
+        const item = items[from + batch.length]!
+        batch.push(changeOf(item, item.cursor()))
+        total += item.latest[2]?.state?.[0].length ?? 0
       }
     } catch (error) {
       if (batch.length === 0) throw error
@@ -179,12 +173,15 @@ function readerOf(
         if (leftOut.length > 0) yield leftOut.splice(0)
         const due = how.follow && held ? [held, ...items] : [...items]
         held = how.follow ? due.pop() : (due.at(-1) ?? held)
+        let from = 0
         do {
-          if (due.length > 0) yield takeBatch(due)
+          const batch = batchOf(due, from)
+          from += batch.length
+          if (batch.length > 0) yield batch
           await parts.pause() // [scan-is-awaited]
-        } while (due.length > 0)
+        } while (from < due.length)
       }
-      if (held) yield [{ ...changeOf(held).change, cursor: textOfCursor(feed.cursor!) }]
+      if (held) yield [changeOf(held, textOfCursor(feed.cursor!))]
     },
   }
 }

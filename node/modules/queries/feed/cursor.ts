@@ -46,7 +46,12 @@ export interface FeedCursor {
   readonly read: JournalCut
   /** Until the first pass is complete: the cut when the reader began. The reader need not see deletions before it. */
   readonly first?: JournalCut | undefined
+  /** During a walk (change-feed.ts): the reader has the actors up to this name, each at least as new as in `first`. */
+  readonly walked?: string | undefined
 }
+
+/** Whether the reader's first pass has read no journal yet, so that a walk can take its place. */
+export const mayWalk = ({ first, read }: FeedCursor): boolean => first !== undefined && read[0] === NOTHING[0]
 
 /** Changes whenever actors of the type may have vanished or gone back without a record. */
 export function eraOf({ meshId, lostOrdinals, shards }: RegistryState, type: string): string {
@@ -56,13 +61,14 @@ export function eraOf({ meshId, lostOrdinals, shards }: RegistryState, type: str
 
 /** Throws CURSOR_EXPIRED if the cursor cannot be continued [cursor-expires]. `logs` is all that the mesh has written. */
 export function checkCursor(
-  { era, known, read, first = known }: FeedCursor,
+  { era, known, read, first = known, walked }: FeedCursor,
   registry: RegistryState,
   type: string,
   logs: JournalCut,
 ): void {
   const advice = 'Discard what was made of the feed, and begin anew without "after"'
-  const isAhead = read[0] > logs[0] || logs[1].some(([ordinal, end]) => reachOf(read, ordinal) > end)
+  const seen = walked === undefined ? read : first
+  const isAhead = seen[0] > logs[0] || logs[1].some(([ordinal, end]) => reachOf(seen, ordinal) > end)
   if (era !== eraOf(registry, type) || isAhead)
     throw new MeshError(
       'CURSOR_EXPIRED',
@@ -77,8 +83,14 @@ export function checkCursor(
     )
 }
 
-export const textOfCursor = ({ era, known, read, first }: FeedCursor): string =>
-  Buffer.from(encode([era, known, read, first])).toString('base64url')
+export function textOfCursor({ era, known, read, first, walked }: FeedCursor): string {
+  const text = Buffer.from(encode([era, known, read, first])).toString('base64url')
+  return walked === undefined ? text : textInWalk(text, walked)
+}
+
+/** The text of a cursor that has `walked`, from the text of that cursor without `walked`. */
+export const textInWalk = (text: string, walked: string): string =>
+  `${text}.${Buffer.from(walked).toString('base64url')}`
 
 /**
  * The texts of the cursors that differ from `cursor` only in the offset to which they have read the journal `ordinal`. Each
@@ -92,18 +104,23 @@ export function textsOfCursors(cursor: FeedCursor, ordinal: number): (offset: nu
   }
 }
 
-const TEXT = /^([\w-]+)(?:\.(\d{1,15})\.(\d{1,15}))?$/
+const TEXT = /^([\w-]+)(?:\.(\d{1,15})\.(\d{1,15})|\.([\w-]+))?$/
 const fields = tuple<[string, JournalCut, JournalCut, JournalCut?]>(text(), cut, cut, optional(cut))
 
 /** Throws BAD_INPUT. */
 export function cursorOf(given: string): FeedCursor {
   try {
-    const [, encoded = '', ordinal, offset] = TEXT.exec(given) ?? []
+    const [, encoded = '', ordinal, offset, name] = TEXT.exec(given) ?? []
     const [era, known, [next, partial], first] = fields(decode(Buffer.from(encoded, 'base64url')))
     const reaches = partial.map(
       ([each, reach]) => [each, each === Number(ordinal) ? Number(offset) : reach] as const,
     )
-    return { era, known, read: [next, reaches], first }
+    const cursor: FeedCursor = { era, known, read: [next, reaches], first }
+    if (name === undefined) return cursor
+    const walked = Buffer.from(name, 'base64url').toString()
+    // A cursor that has lost its end would skip no actor, but one with another text would.
+    if (!mayWalk(cursor) || textInWalk(encoded, walked) !== given) throw new Error('no position in a walk')
+    return { ...cursor, walked }
   } catch {
     throw new MeshError(
       'BAD_INPUT',

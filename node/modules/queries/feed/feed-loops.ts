@@ -46,9 +46,9 @@ export function changeLoops(type: string, options: ChangesOptions, open: OpenFee
     const entries = open(signal)
     const next: ReadBatch = async () =>
       (await entries())?.filter((entry): entry is Change => {
-        if ('leftOut' in entry) leftOut.add(entry.leftOut)
-        else leftOut.delete(entry.name)
-        return !('leftOut' in entry)
+        if (entry.cursor === undefined) leftOut.add(entry.leftOut)
+        else if (leftOut.size > 0) leftOut.delete(entry.name)
+        return entry.cursor !== undefined
       })
     return options.follow === false ? onceEach(next) : next
   })
@@ -68,8 +68,8 @@ function onceEach(next: ReadBatch): ReadBatch {
     const changes = await next()
     if (changes === undefined) return held.length > 0 ? held.splice(0) : undefined
     for (const change of changes) {
-      held.push(seen.has(change.name) ? { ...held.pop()!, cursor: change.cursor } : change)
-      seen.add(change.name)
+      const isRepeat = seen.size === seen.add(change.name).size
+      held.push(isRepeat ? { ...held.pop()!, cursor: change.cursor } : change)
     }
     return held.splice(0, held.length - 1)
   }

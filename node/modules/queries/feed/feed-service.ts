@@ -10,6 +10,7 @@
 // - [suspected-rows-are-awaited] An index does not go on without the rows of an actor that is only suspected of crashing hosts.
 //   The index's pass fails and is repeated, so queries wait, until the state is converted after the pause or crashes again.
 
+import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import { decode, decodeUser, encode } from '../../../../checkpoint/records/codec.ts'
 import { type ChainFragment, fragmentsOf } from '../../../../checkpoint/records/fragments.ts'
 import { encodingPlain, isLargerThan } from '../../../../checkpoint/records/pieces.ts'
@@ -18,7 +19,7 @@ import type { ReplayedActor, StateAndInit } from '../../../../checkpoint/records
 import { atOnce, inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
 import type { StateCopy } from '../../../../checkpoint/records/state-copies.ts'
 import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
-import { type ActorKey, isHashed, type PeerId, typeOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, compareIds, isHashed, type PeerId, typeOfActor } from '../../../../mesh/ids.ts'
 import { downgradeTarget, liveHostsOf } from '../../../../mesh/registry/migrations.ts'
 import type { ShardEntry } from '../../../../mesh/registry/types.ts'
 import { MeshError } from '../../../api/errors.ts'
@@ -26,7 +27,7 @@ import type { Ticket } from '../../../driver/parcels.ts'
 import type { Conversion } from '../../../kernel/activation/log/converter.ts'
 import { quarantineReason, START } from '../../../kernel/activation/poison/poison-checks.ts'
 import { SKIPPED, SuspectedState, UnfitState } from '../../../kernel/execute/migration.ts'
-import type { Resident } from '../../../kernel/host/residents.ts'
+import type { Lookup, Resident } from '../../../kernel/host/residents.ts'
 import { newestOf, restore } from '../../../kernel/storage/read/restore.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { within } from '../../../ports/timing.ts'
@@ -39,6 +40,7 @@ import {
   SCAN,
   type Scanned,
   type ScanRequest,
+  SHARD_NAMES,
   STATES,
   type StatesRequest,
   TAIL,
@@ -55,6 +57,7 @@ import type { ChangedRows } from './changed-rows.ts'
 import { covers } from './cursor.ts'
 import { type JournalTails, lastOfEach, mentionsIn } from './journal-tails.ts'
 import { vouchFor } from './quiet-journals.ts'
+import { namesAtOwner } from './shard-names.ts'
 import { type Content, encodeLargeStates, encodeStates, type Latest } from './states-answer.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
@@ -67,10 +70,16 @@ const SCAN_BYTES = 512 * 1024
 const SCAN_BLOCKS = 256
 /** The sizes of states are not known before, so only a few are loaded at a time, and fewer after large ones. */
 const LOADS_AT_A_TIME = 32
+/** Taking this many states from memory, or looking up their names, takes a few milliseconds. */
+const AT_HAND_PER_TURN = 1024
+/** A larger state is not encoded in one turn with hundreds of others. */
+const SMALL_BYTES = 16 * 1024
 /** An answer ends at this size, and the reader asks again for the other names. */
 const ANSWER_BYTES = 4 * 1024 * 1024
-/** Background work loads fewer states at a time, because calls wait behind these loads. */
+/** Background work begins fewer loads at a time, because calls wait behind these loads. */
 const BACKGROUND_LOADS = 8
+/** But it has this many under way. They mostly wait for a disk or a quorum, and their conversions share a block of the journal. */
+const BACKGROUND_WAVE = 64
 /** A tail waits only this long for its states, or its reader would time out. The reader then asks for them with `STATES`. */
 const TAIL_STATES_MS = 500
 /** Loading a state costs as much as indexing this many actors. */
@@ -85,7 +94,7 @@ const sizeOf = ({ state, rows }: Content): number =>
   (state ? (state[0].length || ANSWER_BYTES) + (state[2]?.length ?? 0) : 0) +
   (rows?.reduce((sum, its) => sum + (its?.[1].length ?? 0), 0) ?? 0)
 
-/** Whether the request is part of a scan that somebody waits for. Its actors are neighbours on disk, so they load together. */
+/** Whether the request is part of a scan that somebody waits for. Many of its actors load together. */
 export const isBulk = ({ isFirstPass, isBackground }: Omit<StatesRequest, 'actors'>): boolean =>
   isFirstPass === true && !isBackground
 
@@ -150,6 +159,27 @@ interface Wave extends StatesRequest {
   readonly left: Set<ActorKey>
 }
 
+/** The actor number `n` of a wave, whose state has to be loaded or waited for. */
+interface MissingState {
+  readonly n: number
+  readonly found?: Lookup | undefined
+  readonly at?: ChainFragment | undefined
+}
+
+const byPlace = (a: MissingState, b: MissingState): number => a.n - b.n
+
+/** Neighbours on disk are loaded together, so that they share their blocks. But each answer needs the wave's first state. */
+const byBlock = (a: MissingState, b: MissingState): number =>
+  Number(b.n === 0) - Number(a.n === 0) ||
+  compareIds(a.at?.journal ?? '', b.at?.journal ?? '') ||
+  (a.at?.blocks[0] ?? 0) - (b.at?.blocks[0] ?? 0)
+
+/** False if `withSettled` and `withResolved` of `Residents` would not wait. A passivated actor has prepared no transaction. */
+const mayBeInTransaction = ({ activation, newest }: Resident): boolean =>
+  activation?.log.isLoaded
+    ? activation.branch?.isVoting === true || activation.log.now?.taskQueue.prepared !== undefined
+    : newest !== undefined && newest.wakeAt === undefined
+
 /** Whether the answer lacks room for `bytes` of this actor [full-answer-makes-nothing], [busy-link-gets-small-answers]. */
 function isLeftOut(wave: Wave, key: ActorKey, bytes: number): boolean {
   const { room, actors, left, unsent, want } = wave
@@ -191,6 +221,7 @@ export class FeedService {
     mesh.answer(TAIL, (asked) => this.#tail(asked))
     mesh.answer(VOUCH, (asked) => vouchFor(mesh, asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
+    mesh.answer(SHARD_NAMES, (asked) => namesAtOwner(parts, asked))
     const answers = new UnsentAnswers(parts)
     mesh.answer(STATES, (asked, from) =>
       answers.make(from, asked, async (unsent) =>
@@ -259,14 +290,13 @@ export class FeedService {
   }
 
   async #states(asked: StatesRequest, unsent: UnsentAnswer): Promise<readonly (Latest | null)[]> {
-    const { mesh } = this.#parts
     const found: (Latest | null)[] = []
     let total = 0
     while (found.length < asked.actors.length) {
       const type = typeOfActor(asked.actors[0]![0])
       const expected = this.#expected.get(type) ?? ANSWER_BYTES
       const fitting = Math.min(
-        asked.isBackground ? BACKGROUND_LOADS : isBulk(asked) ? NAMES_PER_BATCH : LOADS_AT_A_TIME,
+        asked.isBackground ? BACKGROUND_WAVE : Number.POSITIVE_INFINITY,
         Math.floor((ANSWER_BYTES - total) / expected),
       )
       if (fitting < 1 && found.length > 0) break
@@ -280,12 +310,6 @@ export class FeedService {
         room: ANSWER_BYTES - total,
         left: new Set(),
       }
-      if (asked.isBackground)
-        await mesh.background[asked.isFirstPass ? 'spendAwaited' : 'spend'](
-          'backfill',
-          actors.length * LOAD_COST,
-          actors.length * (this.#expected.get(type) ?? 0),
-        )
       if (isBulk(asked) && found.length > 0) await this.#parts.pause() // [scan-is-awaited]
       const loaded = await this.#load(wave)
       // A wave without any state says nothing about sizes, so it must not lead to a wave of many large states.
@@ -301,38 +325,114 @@ export class FeedService {
     return found
   }
 
-  /** Most actors of a scan sleep, and have their state in the cache. Those take no promise, which would cost more than the rest. */
+  /** The states of the wave's actors, with null for those that are left out. */
   async #load(wave: Wave): Promise<readonly (Latest | null)[]> {
-    const loaded: (Latest | null)[] = []
-    const lookups: Promise<unknown>[] = []
-    for (const [key, epoch] of wave.actors) {
-      const atHand = wave.want.kind === 'states' ? this.#atHand(key, epoch, wave) : undefined
-      const n = loaded.push(atHand ?? null) - 1
-      if (atHand === undefined)
-        lookups.push(this.#lookUp(key, epoch, wave).then((latest) => loaded.splice(n, 1, latest)))
+    const loaded: (Latest | null)[] = wave.actors.map(() => null)
+    const places = wave.actors.map((_, n): MissingState => ({ n }))
+    const wantsStates = wave.want.kind === 'states' || wave.want.kind === 'read'
+    const missing: MissingState[] = wantsStates && this.tails ? [] : places.splice(0)
+    while (places.length > 0) {
+      missing.push(...(await this.#takeAtHand(wave, places.splice(0, AT_HAND_PER_TURN), loaded)))
+      if (places.length > 0) await this.#parts.pause() // [scan-is-awaited]
     }
-    await Promise.all(lookups)
+    await this.#loadMissing(wave, missing.sort(isBulk(wave) ? byBlock : byPlace), loaded)
     return loaded
   }
 
-  /** What `#lookUp` would give for a sleeping actor, if memory has that. A sleeping actor has prepared no transaction. */
-  #atHand(key: ActorKey, epoch: number, wave: Wave): Latest | null | undefined {
-    const residents = this.tails && this.#parts.hosting().host.residents
-    const resident = residents?.inMemory(key)
-    if (resident?.shard.epoch !== epoch || resident.activation) return undefined
-    // The copy that compaction is writing may be in the reader's cut already, while `resident` still has the former position.
-    if (residents?.locksIn(resident.shard)?.has(key)) return undefined
-    return this.#isElsewhereInPass(resident, wave) ? null : this.#cached(resident, wave)
+  /** Puts the states that memory has into `loaded`, and resolves with the others. Looks up many names together. */
+  async #takeAtHand(
+    wave: Wave,
+    wanted: readonly MissingState[],
+    loaded: (Latest | null)[],
+  ): Promise<readonly MissingState[]> {
+    const { residents } = this.#parts.hosting().host
+    const keyOf = ({ n }: MissingState): ActorKey => wave.actors[n]![0]
+    const missing: MissingState[] = []
+    /** False if memory does not know where the actor's records are. */
+    const take = (n: number, found?: Lookup): boolean => {
+      const [key, epoch] = wave.actors[n]!
+      const shard = residents.shardOf(key)
+      const resident = shard?.epoch === epoch ? residents.atHand(key, shard, found) : undefined
+      if (resident === undefined) return false
+      const latest = this.#atHand(resident, wave)
+      if (latest === undefined) missing.push({ n, found, at: resident.written })
+      else loaded[n] = latest
+      return true
+    }
+    const unknown = wanted.filter(({ n }) => !take(n))
+    const lookups = unknown.length > LOADS_AT_A_TIME && (await residents.lookUpAll(unknown.map(keyOf)))
+    const left = lookups ? unknown.filter((each) => !take(each.n, lookups.get(keyOf(each)))) : unknown
+    return [...missing, ...left]
+  }
+
+  /** Puts the states into `loaded`, a few at a time, until the answer is full. */
+  async #loadMissing(wave: Wave, missing: MissingState[], loaded: (Latest | null)[]): Promise<void> {
+    const { mesh, pause } = this.#parts
+    const { actors, expected, isBackground, isFirstPass, left } = wave
+    const most = isBackground ? BACKGROUND_LOADS : isBulk(wave) ? NAMES_PER_BATCH : LOADS_AT_A_TIME
+    const load = async ({ n, found }: MissingState): Promise<void> => {
+      const [key, epoch] = actors[n]!
+      loaded[n] = await this.#lookUp(key, epoch, wave, found)
+    }
+    const running: Promise<unknown>[] = []
+    while (missing.length > 0) {
+      const fitting = Math.floor(wave.room / Math.max(expected, wave.largest))
+      const some = missing.splice(0, Math.max(1, Math.min(most, fitting)))
+      if (isBackground)
+        await mesh.background[isFirstPass ? 'spendAwaited' : 'spend'](
+          'backfill',
+          some.length * LOAD_COST,
+          some.length * (this.#expected.get(typeOfActor(actors[0]![0])) ?? 0),
+        )
+      const loads = Promise.all(some.map(load))
+      loads.catch(() => {}) // It is awaited with `running`.
+      running.push(loads)
+      if (!isBackground || wave.largest > 2 * expected) await loads
+      // If the estimate was wrong, the answer ends early. So its room must go to its first states.
+      if (wave.largest > 2 * expected) missing.sort(byPlace)
+      if (wave.room <= 0 || left.size > 0) for (const { n } of missing.splice(0)) left.add(actors[n]![0])
+      if (missing.length > 0 && isBulk(wave)) await pause() // [scan-is-awaited]
+    }
+    await Promise.all(running)
+  }
+
+  /** What `#lookUp` would give, if that needs no wait. Most actors of a scan are such, and a promise would cost more than the rest. */
+  #atHand(resident: Resident, wave: Wave): Latest | null | undefined {
+    const { key, activation } = resident
+    const { want } = wave
+    const log = activation?.log.isLoaded ? activation.log.now : undefined
+    if (mayBeInTransaction(resident) || (activation && (!log || log.durable < log.sequence))) return undefined
+    const past = want.kind === 'read' ? this.#parts.commits().asOf(key, want.cut) : undefined
+    if (past?.image) return undefined
+    if (this.#isElsewhereInPass(resident, wave)) return null
+    const latest = log ? this.#awake(resident, log, wave) : this.#cached(resident, wave)
+    return latest && past ? [latest[0], latest[1], latest[2], past.committed] : latest
+  }
+
+  /** Like `#cached`, for a small state in memory whose last record is acknowledged. */
+  #awake(resident: Resident, log: ActorLog, wave: Wave): Latest | null | undefined {
+    const info = this.#parts.types.find(typeOfActor(resident.key))!
+    if (log.absence || log.bytes > SMALL_BYTES || !this.#isFit(info, log, wave)) return undefined
+    if (isLeftOut(wave, resident.key, log.bytes)) return null
+    return [log.incarnation, log.sequence, this.#describe(resident, info, log, wave, undefined)]
+  }
+
+  /** Whether the reader can get the state as it is. */
+  #isFit(info: TypeInfo, stored: Omit<StateAndInit, 'state'>, { want }: Wave): boolean {
+    if (want.kind !== 'read' && want.kind !== 'states') return false
+    return this.#parts.shapes.fits(info, stored) && (want.version ?? stored.version) >= stored.version
   }
 
   /** Asks the owner in `epoch`, which has all records [feed-never-goes-back]. Without an owner, reads the shard's segments. */
-  async #lookUp(key: ActorKey, epoch: number, asked: Wave): Promise<Latest | null> {
+  async #lookUp(key: ActorKey, epoch: number, asked: Wave, found?: Lookup): Promise<Latest | null> {
     const { mesh, reader, makeRef } = this.#parts
     const shard = mesh.registry?.shards.of(key)
     if (shard?.epoch !== epoch) return refuse(`does not have the shard of ${key} at present`)
     // No tail has the last changes of a rolled journal, so their rows are asked for here.
     const withChange = !asked.isBackground && this.rows?.latest(key, asked.want)
     if (withChange) return withChange
+    const placed = found && this.#parts.hosting().host.residents.atHand(key, shard, found)
+    if (placed && !mayBeInTransaction(placed)) return this.#read(placed, asked)
     if (shard.owner !== null) return this.#withResident(key, asked, (resident) => this.#read(resident, asked))
     const newest = await newestOf(reader, key, shard.segments, shard)
     const isRead = asked.want.kind === 'read'
@@ -418,7 +518,8 @@ export class FeedService {
     const stored = absence
       ? undefined
       : (instead ?? log ?? (await this.#restore(resident, incarnation, asked)))
-    if (stored && !log && !instead && kind === 'read') reader.records.keepState(key, written!, stored)
+    if (stored && !log && !instead && (kind === 'read' || (kind === 'states' && reader.records.hasRoom)))
+      reader.records.keepState(key, written!, stored)
     if (stored !== undefined && conversion === undefined && this.#needsConversion(resident, stored, asked)) {
       // Converting for a new index or a scan would write every state again, and leave no room for the deletions that free the disk.
       if ((asked.isBackground || asked.isFirstPass) && mesh.quota.isExhausted) throw mesh.quota.error()
@@ -460,7 +561,7 @@ export class FeedService {
     { want, expected }: Wave,
   ): Promise<ReplayedActor> {
     const { reader, makeRef } = this.#parts
-    const services = { reader, makeRef, slicing: this.#parts }
+    const services = { reader, makeRef, slicing: this.#parts, fillsCache: want.kind === 'states' }
     const last = { ...written!, incarnation }
     const load = () =>
       this.#loads.run(expected, () => restore(services, key, last, want.kind !== 'read', unlessStuck))
@@ -473,14 +574,11 @@ export class FeedService {
 
   /** The encoded state of a sleeping actor, if the cache has it in a version that the reader can use. Null without room. */
   #cached({ key, shard, last, written }: Resident, asked: Wave): Latest | null | undefined {
-    const { reader, shapes, types, mesh } = this.#parts
-    const { want } = asked
-    if ((want.kind !== 'read' && want.kind !== 'states') || shard.owner === null) return undefined
-    if (last === undefined || last.absence) return undefined
+    const { reader, types, mesh } = this.#parts
+    if (shard.owner === null || last === undefined || last.absence) return undefined
     const cached = reader.records.stateOf(key, written!)
-    if (!cached || !shapes.fits(types.find(typeOfActor(key))!, cached)) return undefined
+    if (!cached || !this.#isFit(types.find(typeOfActor(key))!, cached, asked)) return undefined
     const { state, version, fields, init } = cached
-    if ((want.version ?? version) < version) return undefined
     const content: Content = { version, state: [state, fields, init], owner: mesh.boot }
     return isLeftOut(asked, key, sizeOf(content))
       ? null

@@ -140,7 +140,9 @@ export function decodeStates(answer: Uint8Array): readonly (Latest | null)[] {
     const [ownLength, fields, init] = lastWhole.state
     const end = at + (typeof sent === 'number' ? sent : ownLength)
     if (end > states.length) throw new Error('an answer lacks the bytes of a state')
-    const content: Content = { ...lastWhole, state: [states.subarray(at, end), fields, init] }
+    const state = [states.subarray(at, end), fields, init] as const
+    const { version, owner } = lastWhole
+    const content: Content = typeof sent === 'number' ? { version, state, owner } : { ...lastWhole, state }
     at = end
     return [line[0], line[1], content, line[3], line[4]]
   })

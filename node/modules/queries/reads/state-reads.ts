@@ -22,7 +22,6 @@ import { checkKnown, checkReader, type Followed, isUsable, refuseInTransaction }
 import { decodeState } from '../feed/feed-service.ts'
 import type { Content, Latest } from '../feed/states-answer.ts'
 import { ANSWER_MS, type QueryParts } from '../parts.ts'
-import { NAMES_PER_BATCH } from '../query-requests.ts'
 import type { ShownStates } from '../replica/shown-states.ts'
 import { inTrail, persist } from './attempts.ts'
 import { namesIn } from './index-ref.ts'
@@ -181,19 +180,14 @@ async function fetch(
       `these states of ${type} have more than ${maxBytes} bytes besides the largest one. Read fewer at a time`,
     )
   }
-  const fetchSome = async (some: ActorKey[]): Promise<void> => {
-    const keep = some.map((actor) => cache?.expect(actor))
-    for await (const portion of feed.latest([...some], how))
-      for (const latest of portion) {
-        add(some.shift()!, latest!)
-        keep.shift()?.(latest!)
-      }
-  }
   for (const [actor, latest] of known) add(actor, latest)
   const left = [...new Set(actors)].filter((actor) => !known.has(actor))
-  const fetching: Promise<void>[] = []
-  while (left.length > 0) fetching.push(fetchSome(left.splice(0, NAMES_PER_BATCH)))
-  await Promise.all(fetching)
+  const keep = left.map((actor) => cache?.expect(actor))
+  for await (const portion of feed.latest([...left], how))
+    for (const latest of portion) {
+      add(left.shift()!, latest!)
+      keep.shift()?.(latest!)
+    }
   return found
 }
 
