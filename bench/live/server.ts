@@ -24,7 +24,7 @@ class Chat extends Actor {
 
 class Game extends Actor {
   static readonly options = {
-    methods: { _tick: { everyMs: 50 } },
+    methods: { _tick: { everyMs: 50, pacesMessages: true } },
     durability: { everyMs: 1000 },
     idleMs: 1000,
   }

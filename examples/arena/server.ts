@@ -20,7 +20,7 @@ export class Arena extends Actor<ReturnType<typeof newState>, Play> {
     methods: {
       buy: { durability: 'synced' }, // but no purchase.
       view: { read: true },
-      _tick: { everyMs: 50 },
+      _tick: { everyMs: 50, pacesMessages: true },
     },
   }
   override state = newState()

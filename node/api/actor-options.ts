@@ -59,6 +59,12 @@ export interface MethodOptions {
    * the actor awake only while that is watched. It can read other actors, but has to send to change them.
    */
   readonly everyMs?: number
+  /**
+   * For one method with `everyMs`, if players see the effect of their messages only through its runs. The messages of connections
+   * then wait at their gateway until just before the next run, but at most 100 ms, which saves processor time. Each still has
+   * its own run of `onMessage`. A call does not wait, and so can overtake them.
+   */
+  readonly pacesMessages?: boolean
   /** When the method's change is written. Default: the `durability` of the class. */
   readonly durability?: Durability
 }

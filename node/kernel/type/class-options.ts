@@ -29,10 +29,11 @@ const METHOD_OPTIONS: Readonly<Record<keyof MethodOptions, true>> = {
   creates: true,
   replay: true,
   everyMs: true,
+  pacesMessages: true,
   durability: true,
 }
 
-const FLAGS = ['read', 'volatile', 'transaction', 'creates', 'replay'] as const
+const FLAGS = ['read', 'volatile', 'transaction', 'creates', 'replay', 'pacesMessages'] as const
 
 /**
  * JavaScript replaces the `options` of a base class as a whole. But a subclass with `{ idleMs: 5000 }` has the same code,
@@ -130,6 +131,8 @@ function mistakeIn(entry: MethodOptions, method: string, isCallable: boolean): s
   const notBoolean = FLAGS.find((flag) => !['boolean', 'undefined'].includes(typeof entry[flag]))
   if (notBoolean !== undefined)
     return `.${notBoolean} is ${inspect(entry[notBoolean])}, but must be true or false`
+  if (entry.pacesMessages && entry.everyMs === undefined)
+    return ' has pacesMessages, but no everyMs. Put it on the interval for which messages wait: _tick: { everyMs: 50, pacesMessages: true }'
   const possible = isCallable ? Object.keys(METHOD_OPTIONS) : optionsOfUncallable(method)
   const isSet = (option: string, value: unknown): boolean =>
     option === 'replay' ? value === false : Boolean(value)
@@ -147,7 +150,7 @@ function mistakeIn(entry: MethodOptions, method: string, isCallable: boolean): s
 }
 
 function optionsOfUncallable(method: string): readonly string[] {
-  if (method.startsWith('_')) return ['transaction', 'everyMs', 'durability']
+  if (method.startsWith('_')) return ['transaction', 'everyMs', 'pacesMessages', 'durability']
   if (method === 'constructor') return ['creates']
   if (method === 'onConnect') return ['creates', 'durability']
   return CONNECTION_HOOKS.includes(method) ? ['durability'] : []

@@ -13,7 +13,7 @@ import type { Target } from '../../kernel/call/target.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import { Debounce } from '../../ports/timing.ts'
 import type { StreamNetwork } from './hosted-connections.ts'
-import type { HolderItem, HostItem, ItemBatch } from './stream-frames.ts'
+import type { HolderBatch, HostBatch } from './stream-frames.ts'
 
 /** How long a living former host gets for its `moved`. */
 const MOVED_MS = 1000
@@ -23,7 +23,7 @@ export type PathNews =
   | { readonly kind: 'found'; readonly token: string }
   | { readonly kind: 'waiting'; readonly why: string }
   | { readonly kind: 'way'; readonly way: Reachability }
-  | ({ readonly kind: 'down' } & ItemBatch<HostItem>)
+  | ({ readonly kind: 'down' } & HostBatch)
 
 export interface PathRequest {
   readonly target: Target
@@ -37,7 +37,7 @@ export interface HostPath {
   /** Looks for the actor's host. The first news may come before this returns. */
   look(): void
   /** `isLate`: the items were sent before. */
-  send(token: string, batch: ItemBatch<HolderItem>, isLate: boolean): void
+  send(token: string, batch: HolderBatch, isLate: boolean): void
   /** The lag of the link to the host (mesh/transfer-lags.ts). */
   lagMs(): number
   close(): void
@@ -105,7 +105,7 @@ export class PeerPath implements HostPath {
     this.#request.hear({ kind: 'found', token })
   }
 
-  send(token: string, batch: ItemBatch<HolderItem>, isLate: boolean): void {
+  send(token: string, batch: HolderBatch, isLate: boolean): void {
     if (this.#current?.token !== token) return
     const [{ host, epoch }, actor] = [this.#current, this.#request.target.key]
     const rooms = this.#parts.rooms()

@@ -140,6 +140,7 @@ export class OrderedChannel<Out extends StreamItem, In extends StreamItem> {
         sent.bytes += weightOf(item)
       if (sent.items === from && !isNeeded) break
       this.#owedBytes = 0
+      this.#ackTimer.stop()
       const items = this.#items.slice(from, sent.items)
       if (items.length > 0) this.#sentAt = this.#clock.now()
       this.#route.transmit({ first: this.#acked + from, ack: this.#received, items }, isLate)

@@ -141,6 +141,13 @@ test.each<[ActorOptions, string]>([
   [{ methods: { _tick: { everyMs: 3600_000 } } }, 'would never run. Use an alarm'],
   [{ idleMs: 1000, methods: { _tick: { everyMs: 1001 } } }, 'falls asleep after 1000 ms'],
   [{ methods: { _tick: { everyMs: 0 } } }, '_tick.everyMs is 0, but must be from 1'],
+  [{ methods: { open: { pacesMessages: true } } }, 'open has pacesMessages, but no everyMs'],
+  [{ methods: { _tick: { everyMs: 50, pacesMessages: 50 as never } } }, 'must be true or false'],
+  [{ methods: { _tick: { everyMs: 50, pacesMessages: true } } }, 'Room takes no connections'],
+  [
+    { methods: { _tick: { everyMs: 50, pacesMessages: true }, open: { everyMs: 80, pacesMessages: true } } },
+    'has pacesMessages for _tick and open',
+  ],
   [{ methods: { _tick: 50 as never } }, 'must be an object'],
 ])('%j is refused', async (options, message) => {
   await expect(begin(options)).rejects.toThrow(message)

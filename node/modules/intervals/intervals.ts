@@ -18,7 +18,7 @@ import type { Companion, CompanionParts } from '../../kernel/activation/run/acto
 import type { Answer } from '../../kernel/messages/frames.ts'
 import { plainError } from '../../kernel/messages/remote-error.ts'
 import type { Module } from '../../kernel/module.ts'
-import { intervalsOf } from './declaration.ts'
+import { type DeclaredInterval, intervalsOf } from './declaration.ts'
 
 /** The least time between two warnings about one interval, and between two attempts of a method that is quarantined. */
 const WARN_MS = 10_000
@@ -39,9 +39,7 @@ export const intervals = ({ harness }: IntervalsOptions): Module => ({
 })
 
 /** One method with `everyMs`, in one object. Times are milliseconds on the monotonic clock. */
-interface RunningInterval {
-  readonly method: string
-  readonly everyMs: number
+interface RunningInterval extends DeclaredInterval {
   /** The time of the latest beat that was chosen. */
   dueAt: number
   /** When the last run began, or else the interval. */
@@ -75,7 +73,7 @@ class ActorIntervals implements Companion {
     if (this.#intervals !== undefined || !taskQueue.mayBeginWork()) return // [one-clock-per-object]
     const now = services.clock.now()
     const first = { dueAt: now, ranAt: now, warnedAt: Number.NEGATIVE_INFINITY, failures: 0 }
-    this.#intervals = intervalsOf(info).map(([method, everyMs]) => ({ method, everyMs, ...first }))
+    this.#intervals = intervalsOf(info).map((declared) => ({ ...declared, ...first }))
     for (const interval of this.#intervals) this.#awaitBeat(interval)
   }
 
@@ -85,11 +83,14 @@ class ActorIntervals implements Companion {
 
   /** Sets the timer for the first beat that is more than `pauseMs` away [missed-beats-are-skipped]. */
   #awaitBeat(interval: RunningInterval, pauseMs = 0): void {
-    const { taskQueue, services } = this.#actor
+    const { taskQueue, services, entry } = this.#actor
     if (taskQueue.isStopped) return
     const now = services.clock.now()
     const missed = Math.max(0, Math.floor((now + pauseMs - interval.dueAt) / interval.everyMs)) // A timer may fire early.
     interval.dueAt += (missed + 1) * interval.everyMs
+    if (interval.pacesMessages)
+      for (const observer of services.observers.of(entry.key))
+        observer.awaitsBeat?.({ at: interval.dueAt, everyMs: interval.everyMs })
     const beat = (isWanted = true): void => {
       if (!isWanted || this.#isAbandoned) return this.#awaitBeat(interval)
       const confirming = this.#actor.journal.confirmLately() // [beats-need-owner]

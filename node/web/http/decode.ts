@@ -211,6 +211,12 @@ export function decodeClientMessage(whole: string): { message: ClientMessage; bo
   return { message, body: whole.slice(line.length + 1) }
 }
 
+/** The connection that a `send` of our client is for, at less cost than decoding. Undefined for any other text. */
+export function peekAtSend(whole: string): number | undefined {
+  const id = /^\{"kind":"send","id":(\d+)\}/.exec(whole)?.[1]
+  return id === undefined ? undefined : Number(id)
+}
+
 const readSession = object<CallSession>({ id: matching(SESSION_ID), n: count, floor: count })
 
 export function decodeSession(header: string): CallSession {

@@ -1,4 +1,4 @@
-// A message as the bytes that go to a client. A broadcast is encoded once, and all sockets send the same bytes.
+// A message as the bytes that go to a client. A broadcast is encoded and framed once, and all sockets send the same bytes.
 //
 // - [shared-frame-counts-once] A frame that waits in many sockets is in memory once, so only one of their users holds it: the
 //   first who has not read it yet. Otherwise a large message to a large room would look like a full gateway.
@@ -9,45 +9,57 @@ import type { SetHeldBytes } from './holdings.ts'
 import { piecesOf } from './protocol.ts'
 import { eventOf } from './stream-socket.ts'
 
-/** One write to a socket. A mark can stand only between two of them. Without `fin`, it is a fragment of RFC 6455. */
-export interface FramePart {
-  readonly bytes: Uint8Array
-  readonly binary: boolean
-  readonly fin: boolean
+const OPCODES = { continuation: 0, text: 1, binary: 2 } as const
+const FINAL = 0x80
+
+/**
+ * An unmasked frame of RFC 6455, section 5.2. `ws` would make the header anew for each socket, and write it apart from the payload.
+ * Without compression it queues nothing, so its pings and its close keep their places among these frames.
+ */
+function webSocketFrame(payload: Uint8Array, kind: keyof typeof OPCODES, isFinal: boolean): Uint8Array {
+  const { length } = payload
+  const headerBytes = length < 126 ? 2 : length < 2 ** 16 ? 4 : 10
+  const frame = Buffer.allocUnsafe(headerBytes + length)
+  frame[0] = OPCODES[kind] | (isFinal ? FINAL : 0)
+  frame[1] = headerBytes === 2 ? length : headerBytes === 4 ? 126 : 127
+  if (headerBytes === 4) frame.writeUInt16BE(length, 2)
+  if (headerBytes === 10) frame.writeBigUInt64BE(BigInt(length), 2)
+  frame.set(payload, headerBytes)
+  return frame
 }
 
 export class SharedFrame {
-  readonly parts: readonly FramePart[]
+  /** Each is one write to a socket. A mark can stand only between two of them. */
+  readonly parts: readonly Uint8Array[]
   readonly byteLength: number
   #readers: Set<{ readonly budget: Budget }> | undefined
   #holding: SetHeldBytes | undefined
 
   /** For a raw WebSocket, which gets a large message in fragments. */
   static ofPayload(payload: string | Uint8Array): SharedFrame {
-    const binary = typeof payload !== 'string'
-    const bytes = binary ? payload : Buffer.from(payload)
-    const parts: FramePart[] = []
-    let from = 0
-    for (; bytes.length - from > MARK_BYTES; from += MARK_BYTES)
-      parts.push({ bytes: bytes.subarray(from, from + MARK_BYTES), binary, fin: false })
-    parts.push({ bytes: from === 0 ? bytes : bytes.subarray(from), binary, fin: true })
+    const isText = typeof payload === 'string'
+    const bytes = isText ? Buffer.from(payload) : payload
+    const parts: Uint8Array[] = []
+    for (let from = 0; from === 0 || from < bytes.length; from += MARK_BYTES) {
+      const kind = from > 0 ? 'continuation' : isText ? 'text' : 'binary'
+      const to = from + MARK_BYTES
+      parts.push(webSocketFrame(bytes.subarray(from, to), kind, to >= bytes.length))
+    }
     return new SharedFrame(parts)
   }
 
   /** For our client, which gets a large message in pieces. */
   static ofMessage(text: string, isStream: boolean): SharedFrame {
     return new SharedFrame(
-      piecesOf(text).map((piece) => ({
-        bytes: Buffer.from(isStream ? eventOf(piece) : piece),
-        binary: false,
-        fin: true,
-      })),
+      piecesOf(text).map((piece) =>
+        isStream ? Buffer.from(eventOf(piece)) : webSocketFrame(Buffer.from(piece), 'text', true),
+      ),
     )
   }
 
-  private constructor(parts: readonly FramePart[]) {
+  private constructor(parts: readonly Uint8Array[]) {
     this.parts = parts
-    this.byteLength = parts.reduce((sum, { bytes }) => sum + bytes.length, 0)
+    this.byteLength = parts.reduce((sum, { length }) => sum + length, 0)
   }
 
   /** Counts the frame as unread [shared-frame-counts-once]. Returns the function to call when it has left the socket. */

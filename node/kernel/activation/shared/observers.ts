@@ -9,6 +9,12 @@ import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import type { ActorKey } from '../../../../mesh/ids.ts'
 
+/** The times of an interval's runs: `at` on the monotonic clock, and every `everyMs` before and after it. */
+export interface Beat {
+  readonly at: number
+  readonly everyMs: number
+}
+
 export interface ActorObserver {
   /** The next record applies these encoded patches to `state`. */
   patching?(state: object, patches: Bytes): void
@@ -20,6 +26,8 @@ export interface ActorObserver {
   hostingChanged?(): void
   /** The actor has left memory, so let go of its state. */
   passivated?(): void
+  /** The interval with `pacesMessages` has chosen its next beat. */
+  awaitsBeat?(beat: Beat): void
   /** False keeps the actor awake. `isUrgent`: memory is short. */
   mayRest?(isUrgent: boolean): boolean
   /** Somebody follows the actor right now. That alone keeps no actor awake, but a companion that works for an audience may ask. */
