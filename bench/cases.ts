@@ -8,7 +8,6 @@ import { cores } from './cases/cores.ts'
 import { type DayOptions, day } from './cases/day.ts'
 import { durable } from './cases/durable.ts'
 import { far } from './cases/far.ts'
-import { favourites } from './cases/favourites.ts'
 import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
 import { indexes } from './cases/indexes.ts'
@@ -18,7 +17,6 @@ import { liveLists } from './cases/live-lists.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
 import { registry } from './cases/registry.ts'
-import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
 import { type StackOptions, stack } from './cases/stack.ts'
 import { start } from './cases/start.ts'
@@ -30,6 +28,7 @@ import { gigabytes } from './data/gigabytes.ts'
 import { migration } from './data/migration.ts'
 import { restoring } from './data/restore.ts'
 import { rooms } from './data/rooms.ts'
+import { type GrowthOptions, growth } from './growth/growth.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
 import { peersActors } from './peers/actors.ts'
@@ -43,11 +42,12 @@ export const allCases = (
   storedBytes: number,
   checkpointSizes: readonly number[],
   livePhases: readonly LivePhase[],
+  growthOptions: GrowthOptions,
 ): readonly Case[] => [
   calls,
   durable,
   reads,
-  shapes,
+  growth(growthOptions),
   cores(dayOptions.hostFlags),
   gateway,
   watchers,
@@ -56,7 +56,6 @@ export const allCases = (
   accessChecks,
   workflows,
   indexes(dayOptions.size),
-  favourites,
   spawn,
   activation,
   recovery,

@@ -12,7 +12,8 @@
 // --size <n> (100000)      actors of `indexes` and `migration`; with 1000 the former leaves out the backfill and the memory, and takes a minute
 // --stored-mb <n> (10000)  the data of `gigabytes` and `archive`, which need four times as much free disk
 // --weights-mb <n,n> (8,48,512) the sizes of `checkpoints`
-// --beside <checkout>      `start`, `cores`, `live` and `stack` also measure another checkout, which must be built
+// --scenes <pattern>, --seed <n> (1)      the scenes of `growth` whose names match; their inputs
+// --beside <checkout>      `start`, `cores`, `growth`, `live` and `stack` also measure another checkout, which must be built
 //
 // The options of `day`:
 // --size <n> (100000), --rate <n> (300)   records; calls a second
@@ -112,6 +113,8 @@ async function main(): Promise<void> {
       phases: { type: 'string' },
       systems: { type: 'string' },
       plot: { type: 'string' },
+      scenes: { type: 'string', default: '' },
+      seed: { type: 'string', default: '1' },
       'host-flag': { type: 'string', multiple: true, default: [] },
       json: { type: 'boolean', default: false },
       list: { type: 'boolean', default: false },
@@ -143,6 +146,7 @@ async function main(): Promise<void> {
     wholeNumber('stored-mb', values['stored-mb']) * 1e6,
     values['weights-mb'].split(',').map((text) => wholeNumber('weights-mb', text) * 1e6),
     namesIn('phases', ofLive?.phases, LIVE_PHASES),
+    { scenes: new RegExp(values.scenes), seed: wholeNumber('seed', values.seed), hostFlags },
   )
   const list = cases.map(({ name, about }) => `${name.padEnd(16)}${about}`).join('\n')
   if (values.list) {

@@ -16,17 +16,21 @@ export const mainThreadUs = (processes: readonly { readonly pid: number }[]): nu
 /** The same for all children of this process that have ended. */
 export const endedChildrenUs = (): number => timeUs(`${process.pid}`, 13)
 
-/** The same for these processes and all their descendants, with those that have ended and were waited for. */
-export function familyUs(processes: readonly { readonly pid: number }[]): number {
+/** The same for these processes and all their descendants. */
+export const familyUs = (processes: readonly { readonly pid: number }[]): number =>
+  processes.reduce((sum, each) => sum + descendantsUs(each), processorUs(processes))
+
+/** The same for the descendants of this process alone, with those that have ended and were waited for. */
+export function descendantsUs({ pid: ancestor }: { readonly pid: number }): number {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
   const children = Map.groupBy(pids, (pid) => fieldsOf(pid)[1])
   // A descendant may end while it is read. Its time then counts at its parent.
-  const usOf = (pid: string): number =>
+  const usBelow = (pid: string): number =>
     (children.get(pid) ?? []).reduce(
-      (sum, child) => sum + (usOf(child) || 0),
-      timeUs(pid, 11) + timeUs(pid, 13),
+      (sum, child) => sum + (timeUs(child, 11) + usBelow(child) || 0),
+      timeUs(pid, 13),
     )
-  return processes.reduce((sum, { pid }) => sum + usOf(`${pid}`), 0)
+  return usBelow(`${ancestor}`)
 }
 
 /** The sum of the user time in this field after the name, and of the system time in the next. */

@@ -1,7 +1,5 @@
 // The jobs of a process that is one peer of a mesh and calls its actors.
 
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { BlockAppended } from '../../node/api/channels.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { createNode } from '../../node/index.ts'
 import { makeInstruments } from '../../node/ops/metrics/instruments.ts'
@@ -11,7 +9,6 @@ import { drive, each, type Load, offer, type Plan, payload } from '../harness/dr
 import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
 import { Model } from './model.ts'
-import * as shapedActors from './shaped-actors.ts'
 import { TASKS, TaskWorker, TinyWorker, WaitingWorker } from './tasks.ts'
 import { Trainer } from './trainer.ts'
 
@@ -48,7 +45,7 @@ export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Pr
   node = await createNode({
     keep: true,
     ...options,
-    actors: { ...actors, ...shapedActors, Model, Trainer, TaskWorker, TinyWorker, WaitingWorker },
+    actors: { ...actors, Model, Trainer, TaskWorker, TinyWorker, WaitingWorker },
   })
   return node.peerId
 }
@@ -203,20 +200,6 @@ export function calls({ type, method, names, ...plan }: Target & Load): Promise<
   return offer((n) => running().call(type, names[n % names.length]!, method, [data]), plan)
 }
 
-/** Calls the actors and their methods in turn, in a loop, with the number of each call. Resolves with how many there were. */
-export async function mixed(
-  plan: Omit<Target & Plan, 'method' | 'bytes'> & { readonly methods: readonly string[] },
-): Promise<number> {
-  const { type, names, methods } = plan
-  let count = 0
-  const next = (n: number): Promise<unknown> => {
-    count++
-    return call({ type, name: names[n % names.length]!, method: methods[n % methods.length]!, args: [n] })
-  }
-  await drive(next, { ...plan, bytes: 0 })
-  return count
-}
-
 export const call = (one: {
   readonly type: string
   readonly name: string
@@ -287,27 +270,6 @@ export function watchPassivations(): void {
   running().on('actor:passivated', () => {
     rested += 1
   })
-}
-
-const lost: string[] = []
-export function watchLosses(): void {
-  running().on('peer:lost', ({ name }) => void lost.push(name))
-}
-/** The names of the peers that this one has lost since {@link watchLosses}. */
-export const losses = (): readonly string[] => lost
-
-let appendedBytes = 0
-const countAppend = (block: unknown): void => {
-  appendedBytes += (block as BlockAppended).bytes
-}
-export function watchAppends(): void {
-  appendedBytes = 0
-  subscribe('actor-mesh:append', countAppend)
-}
-/** Ends {@link watchAppends}. Returns the bytes that this peer has written into its journals since then. */
-export function appended(): number {
-  unsubscribe('actor-mesh:append', countAppend)
-  return appendedBytes
 }
 
 /** Waits until the peer no longer counts as alive. */
