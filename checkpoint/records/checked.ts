@@ -289,7 +289,22 @@ function nameOf(type: unknown): string {
 }
 
 /** Whether `key` is an index of a list, and not the name of a property. */
-export const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key && key !== '4294967295'
+export const isIndex = (key: string): boolean => indexNamedBy(key) >= 0
+
+const ZERO = 48
+const LAST_INDEX = 2 ** 32 - 2
+
+/** The index of a list that `key` names, or -1. Reads the digits itself, because a loop over a view asks this for each item. */
+export function indexNamedBy(key: string): number {
+  if (key.length === 0 || (key.length > 1 && key.charCodeAt(0) === ZERO)) return -1
+  let index = 0
+  for (let at = 0; at < key.length; at++) {
+    const digit = key.charCodeAt(at) - ZERO
+    index = 10 * index + digit
+    if (digit < 0 || digit > 9 || index > LAST_INDEX) return -1
+  }
+  return index
+}
 
 /** `Object.keys` makes a string for each item, so a list longer than this is checked with `Object.values`. */
 const SHORT_LIST = 1000

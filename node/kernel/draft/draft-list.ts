@@ -1,7 +1,7 @@
 // The part of a draft for a list. It is a piece table, as in text editors: ranges of the stored list, and between them
 // the items that the call has inserted. So `push`, `shift` and `splice` cost the same in a list of any length.
 
-import { isIndex, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
+import { indexNamedBy, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { canSpread, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
@@ -19,6 +19,7 @@ import {
   type VisitMember,
 } from './draft-part.ts'
 import { inherited, type PropertyName, readOnly, setOn } from './inherited.ts'
+import { END, ViewIterator } from './view-iterator.ts'
 
 interface ListSlice {
   readonly from: number
@@ -30,6 +31,8 @@ type ListPiece = ListSlice | unknown[]
 const MOST_PIECES = 64
 /** A call that writes more items than this plus a quarter of the list has probably only moved them, as `sort` does. */
 const FEW_PLACES = 8
+/** A call that has views of one in this many items is scanning the list. */
+const SCANNED_ONE_IN = 64
 
 export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHandler<object> {
   readonly view: object = new Proxy(LIST_TARGET, this)
@@ -37,7 +40,9 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
   /** Undefined until the call inserts or removes an item: the list is then one range, the whole of `stored`. */
   #pieces: ListPiece[] | undefined
   /** By index in `stored`: the views that the method has got, and the values that it has assigned. */
-  readonly #items: unknown[] = []
+  #items: unknown[] = []
+  /** Counts down to the view at which `#items` gets a slot for each item. Until then, the engine may keep it as a hash table. */
+  #viewsUntilScan = FEW_PLACES + Math.floor(this.stored.length / SCANNED_ONE_IN)
   #itemsWritten = 0
 
   get length(): number {
@@ -92,6 +97,7 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
     if (!isObject(stored) || !makesView) return stored
     const seen = this.whole.see(stored, this, index)
     this.#items[index] = seen
+    if (--this.#viewsUntilScan === 0) this.#items = Object.assign(new Array(this.stored.length), this.#items)
     return seen
   }
 
@@ -121,7 +127,10 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
   /** Like `Array.prototype.slice`, so holes stay holes. */
   slice(from: number, to: number): unknown[] {
     const items: unknown[] = []
-    for (let index = from; index < to; index++) if (this.holds(index)) items[index - from] = this.read(index)
+    for (let index = from; index < to; index++) {
+      const item = this.read(index)
+      if (item !== undefined || this.holds(index)) items[index - from] = item
+    }
     items.length = to - from
     return items
   }
@@ -199,27 +208,30 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
   }
 
   get(_: object, key: PropertyName, receiver: unknown): unknown {
-    if (key === PART) return receiver === this.view ? this : undefined
     if (key === 'length') return this.length
-    if (typeof key === 'string' && isIndex(key)) return this.read(Number(key))
+    const index = indexIn(key)
+    if (index >= 0) return this.read(index)
+    if (key === PART) return receiver === this.view ? this : undefined
     return METHODS.get(key) ?? inherited(Array.prototype, key)
   }
 
   set(_: object, key: PropertyName, value: unknown, receiver: unknown): boolean {
     if (receiver !== this.view) return setOn(receiver, key, value)
+    const index = indexIn(key)
     if (key === 'length') this.#resize(lengthOf(Number(value)))
-    else if (typeof key === 'string' && isIndex(key)) this.#write(Number(key), value)
+    else if (index >= 0) this.#write(index, value)
     else throw new UnserialisableValue(this.path, `a list with a property ${String(key)}`)
     return true
   }
 
   has(_: object, key: PropertyName): boolean {
-    return typeof key === 'string' && isIndex(key) ? this.holds(Number(key)) : key in Array.prototype
+    const index = indexIn(key)
+    return index >= 0 ? this.holds(index) : key in Array.prototype
   }
 
   deleteProperty(_: object, key: PropertyName): boolean {
-    if (typeof key === 'string' && isIndex(key) && this.holds(Number(key)))
-      this.replace(Number(key), 1, new Array(1))
+    const index = indexIn(key)
+    if (index >= 0 && this.holds(index)) this.replace(index, 1, new Array(1))
     return key !== 'length'
   }
 
@@ -234,11 +246,15 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
       return { value: this.length, writable: true, enumerable: false, configurable: false }
     // Without an own `constructor`, Node.js compares the inherited wrapper with `Array`, and finds the view unequal to any array.
     if (key === 'constructor') return { value: readOnly(Array), configurable: true }
-    if (typeof key !== 'string' || !isIndex(key) || !this.holds(Number(key))) return undefined
-    return { value: this.read(Number(key)), writable: true, enumerable: true, configurable: true }
+    const index = indexIn(key)
+    if (index < 0 || !this.holds(index)) return undefined
+    return { value: this.read(index), writable: true, enumerable: true, configurable: true }
   }
 }
 Object.assign(ListPart.prototype, REFUSING_TRAPS)
+
+/** The index that a property name stands for, or -1. */
+const indexIn = (key: PropertyName): number => (typeof key === 'string' ? indexNamedBy(key) : -1)
 
 const isInRange = (piece: ListPiece, index: number): boolean =>
   !Array.isArray(piece) && index >= piece.from && index < piece.from + piece.length
@@ -269,10 +285,15 @@ function lengthOf(wanted: number): number {
 const clamp = (value: number, most: number): number => Math.min(Math.max(value, 0), most)
 const integerOf = (value: unknown): number => Math.trunc(Number(value)) || 0
 
+/** A negative position counts from the end. */
+function positionIn(length: number, value: unknown): number {
+  const given = integerOf(value)
+  return clamp(given < 0 ? length + given : given, length)
+}
+
 function splice(list: ListPart, args: unknown[]): unknown[] {
   const { length } = list
-  const given = integerOf(args[0])
-  const start = clamp(given < 0 ? length + given : given, length)
+  const start = positionIn(length, args[0])
   const count = args.length === 1 ? length - start : clamp(integerOf(args[1]), length - start)
   const removed = list.slice(start, start + count)
   list.replace(start, count, args.slice(2))
@@ -285,15 +306,49 @@ function visit(
   [callback, self]: unknown[],
   stops: (answer: unknown, item: unknown, index: number) => unknown,
   withHoles = false,
+  step: 1 | -1 = 1,
 ): number {
   if (typeof callback !== 'function') throw new TypeError(`${String(callback)} is not a function`)
-  for (let index = 0, { length } = list; index < length; index++) {
+  const { length } = list
+  for (let index = step > 0 ? 0 : length - 1; index >= 0 && index < length; index += step) {
     const item = list.read(index)
     if (item === undefined && !withHoles && !list.holds(index)) continue
     if (stops(callback.call(self, item, index, list.view), item, index) === true) return index
   }
   return -1
 }
+
+function find(list: ListPart, args: unknown[], step: 1 | -1): unknown {
+  let last: unknown
+  const isFound = (answer: unknown, item: unknown): boolean => {
+    last = item
+    return Boolean(answer)
+  }
+  return visit(list, args, isFound, true, step) < 0 ? undefined : last
+}
+
+function reduce(list: ListPart, args: unknown[], step: 1 | -1): unknown {
+  const [callback, first] = args
+  if (typeof callback !== 'function') throw new TypeError(`${String(callback)} is not a function`)
+  let sum = args.length < 2 ? END : first
+  const add = (item: unknown, index: number): void => {
+    sum = sum === END ? item : callback(sum, item, index, list.view)
+  }
+  visit(list, [add], () => false, false, step)
+  if (sum === END) throw new TypeError('Reduce of empty array with no initial value')
+  return sum
+}
+
+function iterate(list: ListPart, itemAt: (index: number) => unknown): Iterator<unknown> {
+  let index = 0
+  return new ViewIterator(() => (index < list.length ? itemAt(index++) : END))
+}
+
+/** For a method that reads all items before any code of the app can change the list. */
+const onCopy =
+  (method: (...args: never[]) => unknown) =>
+  (list: ListPart, args: unknown[]): unknown =>
+    Reflect.apply(method, list.slice(0, list.length), args)
 
 /** A search makes no new views: if the method can name an object of the list, that object has a view already. */
 function search(list: ListPart, args: unknown[], name: 'indexOf' | 'lastIndexOf' | 'includes'): unknown {
@@ -337,22 +392,27 @@ const FAST_METHODS: Readonly<Record<PropertyName, (list: ListPart, args: unknown
   some: (list, args) => visit(list, args, Boolean) >= 0,
   every: (list, args) => visit(list, args, (answer) => !answer) < 0,
   findIndex: (list, args) => visit(list, args, Boolean, true),
-  find(list, args) {
-    let last: unknown
-    const isFound = (answer: unknown, item: unknown): boolean => {
-      last = item
-      return Boolean(answer)
-    }
-    return visit(list, args, isFound, true) < 0 ? undefined : last
+  findLastIndex: (list, args) => visit(list, args, Boolean, true, -1),
+  find: (list, args) => find(list, args, 1),
+  findLast: (list, args) => find(list, args, -1),
+  reduce: (list, args) => reduce(list, args, 1),
+  reduceRight: (list, args) => reduce(list, args, -1),
+  slice(list, [start, end]) {
+    const { length } = list
+    const from = positionIn(length, start)
+    return list.slice(from, end === undefined ? length : Math.max(from, positionIn(length, end)))
   },
-  reduce(list, args) {
-    const [callback, first] = args as [(...args: unknown[]) => unknown, unknown]
-    if (args.length < 2 || typeof callback !== 'function')
-      return Reflect.apply(Array.prototype.reduce, list.view, args)
-    let sum = first
-    for (let index = 0, { length } = list; index < length; index++)
-      if (list.holds(index)) sum = callback(sum, list.read(index), index, list.view)
-    return sum
+  concat: onCopy(Array.prototype.concat),
+  flat: onCopy(Array.prototype.flat),
+  toReversed: onCopy(Array.prototype.toReversed),
+  toSorted: onCopy(Array.prototype.toSorted),
+  toSpliced: onCopy(Array.prototype.toSpliced),
+  with: onCopy(Array.prototype.with),
+  flatMap(list, args) {
+    const made: unknown[] = []
+    const add = (item: unknown): void => void made.push(item)
+    visit(list, args, (answer) => (Array.isArray(answer) ? answer.forEach(add) : add(answer)))
+    return made
   },
   includes: (list, args) => search(list, args, 'includes'),
   indexOf: (list, args) => search(list, args, 'indexOf'),
@@ -369,15 +429,9 @@ const FAST_METHODS: Readonly<Record<PropertyName, (list: ListPart, args: unknown
     })
     return made
   },
-  [Symbol.iterator](list) {
-    let index = 0
-    const next = (): IteratorResult<unknown> => {
-      if (index < list.length) return { value: list.read(index++), done: false }
-      index = Number.POSITIVE_INFINITY
-      return { value: undefined, done: true }
-    }
-    return Iterator.from({ next })
-  },
+  entries: (list) => iterate(list, (index) => [index, list.read(index)]),
+  values: (list) => iterate(list, (index) => list.read(index)),
+  [Symbol.iterator]: (list) => iterate(list, (index) => list.read(index)),
 }
 
 const METHODS = new Map<PropertyName, unknown>(

@@ -6,7 +6,6 @@
 import { inspect, types } from 'node:util'
 import { isOrdinary, isTooDeep } from '../../../checkpoint/records/checked.ts'
 import { isPlain, type Patch, shallowCopy } from '../../../checkpoint/records/patches.ts'
-import { must } from '../../../mesh/invariant.ts'
 import { MeshError } from '../../api/errors.ts'
 import { difference, isObject, pathTo } from './diff.ts'
 import type { Footprint, FootprintNode } from './footprint.ts'
@@ -67,14 +66,17 @@ export abstract class DraftPart<Stored extends object = object> implements Origi
     this.whole = whole
     this.parent = parent
     this.key = key
-    this.#place =
-      parent === undefined ? whole.reads?.state : parent.#place && whole.reads?.at(parent.#place, key)
+    this.#place = parent === undefined ? whole.reads?.state : parent.placeOf(key)
+  }
+
+  /** The node of a member in the read set. Undefined unless the call is a tracked read. */
+  placeOf(key: unknown): FootprintNode | undefined {
+    return this.#place && this.whole.reads?.at(this.#place, key)
   }
 
   /** Each read of `stored` has to call one of the three `note…` methods, or a watch misses changes [footprint-only-widens]. */
   noteMember(key: unknown): void {
-    if (this.#place === undefined || typeof key === 'symbol') return
-    must(this.whole.reads, 'the read set of a tracked part').at(this.#place, key)
+    if (typeof key !== 'symbol') this.placeOf(key)
   }
 
   noteKeys(): void {
@@ -228,8 +230,9 @@ export const RECORD_TARGET: object = {
 }
 export const LIST_TARGET: object = Object.assign([], RECORD_TARGET)
 
-/** A part whose view is a proxy, with the part as its handler. */
-type ProxyPart = DraftPart & Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
+/** The handler of a view that is a proxy. */
+type ProxyPart = Pick<DraftPart, 'path' | 'view'> &
+  Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
 
 /** Proxy traps that refuse what cannot be stored: freezing, prototypes and accessors. */
 export const REFUSING_TRAPS = {
@@ -250,7 +253,7 @@ export const REFUSING_TRAPS = {
   },
 }
 
-function refuse({ path }: DraftPart, what: string): never {
+function refuse({ path }: ProxyPart, what: string): never {
   throw new MeshError(
     'BAD_STATE_CHANGE',
     `${path} cannot ${what}, because the state is plain data. Do that with a copy: snapshot(value) from actor-mesh`,

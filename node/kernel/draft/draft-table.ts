@@ -10,23 +10,24 @@ import { invariant } from '../../../mesh/invariant.ts'
 import { MeshError } from '../../api/errors.ts'
 import { crowded, difference, isObject, memberOf, pathTo } from './diff.ts'
 import {
+  type DraftContext,
   DraftPart,
   inspectView,
   PART,
   patchOf,
   plain,
-  RECORD_TARGET,
-  REFUSING_TRAPS,
   type ToPlain,
   type VisitMember,
 } from './draft-part.ts'
 import { inherited, type PropertyName, readOnly, setOn, USE_A_MAP } from './inherited.ts'
+import { IteratedEntries, MemberViews } from './member-views.ts'
+import { END, ViewIterator } from './view-iterator.ts'
 
-type RecordMembers = Record<PropertyName, unknown>
+export type RecordMembers = Record<PropertyName, unknown>
 
 abstract class TablePart<Stored extends object> extends DraftPart<Stored> {
   /** Members that need no `Shield`: views and copies of stored members, and new binary data. Made on demand, like the rest. */
-  protected unshielded: Map<unknown, unknown> | undefined
+  protected unshielded: MemberViews | undefined
   /** The values that the method has assigned to keys of `stored`. */
   #assigned: Map<unknown, unknown> | undefined
   protected removed: Set<unknown> | undefined
@@ -46,13 +47,19 @@ abstract class TablePart<Stored extends object> extends DraftPart<Stored> {
   read(key: unknown): unknown {
     if (this.added?.has(key)) return this.whole.shield.cover(this.added.get(key))
     if (this.#assigned?.has(key)) return this.whole.shield.cover(this.#assigned.get(key))
-    if (this.unshielded?.has(key)) return this.unshielded.get(key)
+    const known = this.seenAt(key)
+    if (known !== undefined) return known
     this.noteMember(key)
     const stored = memberOf(this.stored, key)
     if (!isObject(stored)) return stored
     const seen = this.whole.see(stored, this, key)
     this.#keepUnshielded(key, seen)
     return seen
+  }
+
+  /** What the method has got for a stored member before, if that was kept. */
+  protected seenAt(key: unknown): unknown {
+    return this.unshielded?.get(key)
   }
 
   write(key: unknown, given: unknown): void {
@@ -87,8 +94,8 @@ abstract class TablePart<Stored extends object> extends DraftPart<Stored> {
   }
 
   #keepUnshielded(key: unknown, value: unknown): void {
-    this.unshielded ??= new Map()
-    this.unshielded.set(key, value)
+    if (this.unshielded === undefined) this.unshielded = new MemberViews(key, value)
+    else this.unshielded.set(key, value)
   }
 
   /** The keys of `stored` that were not removed, and whose values may have changed. */
@@ -120,10 +127,22 @@ abstract class TablePart<Stored extends object> extends DraftPart<Stored> {
   }
 }
 
-export class ObjectPart extends TablePart<RecordMembers> implements ProxyHandler<object> {
-  readonly view: object = new Proxy(RECORD_TARGET, this)
+/** Answers the traps of its view for `ObjectView` (object-view.ts). */
+export class ObjectPart extends TablePart<RecordMembers> {
+  readonly view: object
   /** The last key under which the method has read an inherited member, such as `toString`. */
   #inherited: PropertyName | undefined
+
+  constructor(
+    view: object,
+    stored: RecordMembers,
+    whole: DraftContext,
+    parent: DraftPart | undefined,
+    key: unknown,
+  ) {
+    super(stored, whole, parent, key)
+    this.view = view
+  }
 
   protected isStored(key: unknown): boolean {
     return Object.hasOwn(this.stored, key as PropertyName)
@@ -137,8 +156,7 @@ export class ObjectPart extends TablePart<RecordMembers> implements ProxyHandler
     return copy
   }
 
-  get(_: object, key: PropertyName, receiver: unknown): unknown {
-    if (key === PART) return receiver === this.view ? this : undefined
+  get(key: PropertyName): unknown {
     this.checkOpen()
     const known = this.unshielded?.get(key) // Checked first, to keep `this.state.weights[i]` fast in a loop.
     if (known !== undefined) return known
@@ -147,12 +165,12 @@ export class ObjectPart extends TablePart<RecordMembers> implements ProxyHandler
     if (this.touched === undefined && typeof stored !== 'object' && typeof stored !== 'function')
       return stored
     if (this.holds(key)) return this.read(key)
-    const member = inherited(this.getPrototypeOf(), key)
+    const member = inherited(Object.getPrototypeOf(this.stored), key)
     if (member !== undefined) this.#inherited = key
     return member
   }
 
-  set(_: object, key: PropertyName, value: unknown, receiver: unknown): boolean {
+  set(key: PropertyName, value: unknown, receiver: unknown): boolean {
     if (receiver !== this.view) return setOn(receiver, key, value)
     if (typeof key === 'symbol' || key === '__proto__')
       throw new UnserialisableValue(this.path, `an object with a key ${String(key)}`)
@@ -166,11 +184,11 @@ export class ObjectPart extends TablePart<RecordMembers> implements ProxyHandler
     return true
   }
 
-  has(_: object, key: PropertyName): boolean {
-    return this.holds(key) || inherited(this.getPrototypeOf(), key) !== undefined
+  has(key: PropertyName): boolean {
+    return this.holds(key) || inherited(Object.getPrototypeOf(this.stored), key) !== undefined
   }
 
-  deleteProperty(_: object, key: PropertyName): boolean {
+  deleteProperty(key: PropertyName): boolean {
     if (this.remove(key)) this.whole.noteDeleted(this.stored, key)
     return true
   }
@@ -182,16 +200,11 @@ export class ObjectPart extends TablePart<RecordMembers> implements ProxyHandler
     return Object.keys((this.removed ?? this.added) ? this.toPlain(() => 0) : this.stored)
   }
 
-  getOwnPropertyDescriptor(_: object, key: PropertyName): PropertyDescriptor | undefined {
+  getOwnPropertyDescriptor(key: PropertyName): PropertyDescriptor | undefined {
     if (!this.holds(key)) return undefined
     return { value: this.read(key), writable: true, enumerable: true, configurable: true }
   }
-
-  getPrototypeOf(): object | null {
-    return Object.getPrototypeOf(this.stored)
-  }
 }
-Object.assign(ObjectPart.prototype, REFUSING_TRAPS)
 
 /**
  * The view is a real Map or Set with overridden methods, because libraries ask the engine what a value is, and a proxy is
@@ -201,8 +214,8 @@ export class CollectionPart extends TablePart<Collection> {
   readonly view: object = this.#makeView()
   /** For keys that are objects: `seen` maps a stored key to the view that the method has got, and `stored` maps back. */
   #keys: { readonly seen: Map<unknown, unknown>; readonly stored: Map<unknown, unknown> } | undefined
-  /** Shared by all iterators: the stored `keys` reached so far, and the `rest`. All keys before `first` were removed. */
-  #order: { readonly keys: unknown[]; readonly rest: Iterator<unknown>; first: number } | undefined
+  /** Shared by all iterators. */
+  #order: IteratedEntries | undefined
   /** The keys that are references, by their actors. Made when the method first gives a reference as a key. */
   #references: Map<string, Reference> | undefined
 
@@ -270,7 +283,8 @@ export class CollectionPart extends TablePart<Collection> {
   }
 
   #visibleKey(key: unknown): unknown {
-    if (!isObject(key) || !this.isStored(key)) return this.whole.shield.cover(key)
+    if (!isObject(key)) return key
+    if (!this.isStored(key)) return this.whole.shield.cover(key)
     this.#keys ??= { seen: new Map(), stored: new Map() }
     const seen = this.#keys.seen.get(key) ?? this.whole.see(key, this, key)
     this.#keys.seen.set(key, seen)
@@ -296,31 +310,50 @@ export class CollectionPart extends TablePart<Collection> {
     if (this.size > 0) for (const key of this.stored.keys()) this.remove(key)
   }
 
-  /** Skips the removed keys at the front in one step, or a cache that keeps evicting its first key would take quadratic time. */
-  *#currentKeys(): Generator<unknown> {
-    this.#order ??= { keys: [], rest: this.stored.keys(), first: 0 }
-    const order = this.#order
-    for (let at = order.first; at < this.stored.size; at++) {
-      if (at === order.keys.length) order.keys.push(order.rest.next().value)
-      if (!this.removed?.has(order.keys[at])) yield order.keys[at]
-      else if (at === order.first) order.first++
-    }
-    yield* this.added?.keys() ?? []
+  protected override seenAt(key: unknown): unknown {
+    return super.seenAt(key) ?? this.#order?.valueUnder(key)
   }
 
   /** Like the engine's iterators, skips entries that are deleted before their turn, and reaches those added meanwhile. */
   iterate<Item>(itemOf: (key: unknown, value: unknown) => Item, withValues = true): IterableIterator<Item> {
     this.noteKeys()
-    const keys = this.#currentKeys()
-    const next = (): IteratorResult<Item> => {
+    const { stored } = this
+    const isSet = stored instanceof Set
+    const order = this.#order ?? new IteratedEntries(stored)
+    this.#order = order
+    let at = order.first
+    let added: Iterator<unknown> | undefined
+    return new ViewIterator(() => {
       this.checkOpen()
-      const step = keys.next()
-      if (step.done) return step
+      for (; at < stored.size; at++) {
+        const storedKey = order.keyAt(at)
+        if (this.removed?.has(storedKey)) {
+          if (at === order.first) order.first++
+          continue
+        }
+        const key = this.#visibleKey(storedKey)
+        const value = isSet ? key : withValues && this.#valueAt(order, at)
+        at++
+        return itemOf(key, value)
+      }
+      added ??= (this.added ?? []).keys()
+      const step = added.next()
+      if (step.done) return END
       const key = this.#visibleKey(step.value)
-      const value = this.stored instanceof Set ? key : withValues && this.read(step.value)
-      return { value: itemOf(key, value), done: false }
-    }
-    return Iterator.from({ next })
+      return itemOf(key, isSet ? key : withValues && this.read(step.value))
+    })
+  }
+
+  /** What {@link read} gives for the stored key at this position, but without looking the key up. */
+  #valueAt(order: IteratedEntries, at: number): unknown {
+    const key = order.keyAt(at)
+    if (this.touched?.has(key)) return this.read(key)
+    if (at < order.values.length) return order.values[at]
+    this.noteMember(key)
+    const stored = order.reachStoredValue(at)
+    const value = isObject(stored) ? (this.unshielded?.get(key) ?? this.whole.see(stored, this, key)) : stored
+    order.values.push(value)
+    return value
   }
 
   override patch(): Patch | undefined {

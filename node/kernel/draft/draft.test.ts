@@ -223,6 +223,27 @@ test('a cache that evicts many keys in one call does not pass the evicted ones a
   expect([[...cache.keys()], steps]).toEqual([[SIZE - 2, SIZE - 1], SIZE])
 })
 
+test('a member has one view, whether a scan or its key has reached it first', () => {
+  const stored = large()
+  stored.map.set(Number.NaN as never, { hits: 0 })
+  const { state } = recorded(stored, ({ list, map }) => {
+    const item = list[SIZE - 1]
+    const entry = map.get(Number.NaN as never)
+    expect(list.findLast(() => true)).toBe(item)
+    expect([...list].at(-1)).toBe(item)
+    expect([...map.values()].at(-1)).toBe(entry)
+    for (const value of map.values()) value.hits++
+    for (const [key, value] of map) expect(map.get(key)).toBe(value)
+  })
+  expect(state.map.values().every(({ hits }) => hits === 1)).toBe(true)
+})
+
+test('only the usual form of a number names an item of a list', () => {
+  const { list } = draftOf({ list: many(String) }).state as { list: string[] }
+  const names = ['0', '10', '', '01', '1.0', '-0', '1e1', ' 1', '/', ':', '4294967296']
+  expect(names.filter((name) => name in list)).toEqual(['0', '10'])
+})
+
 test('a list takes as many items at once as the stack has room for', () => {
   const items = new Array<number>(80_000).fill(1)
   const { state } = recorded({ list: [0] }, ({ list }) => [list.push(2), list.push(...items)])

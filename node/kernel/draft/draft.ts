@@ -28,11 +28,12 @@ import {
   pathAt,
   plain,
 } from './draft-part.ts'
-import { CollectionPart, ObjectPart } from './draft-table.ts'
+import { CollectionPart } from './draft-table.ts'
 import type { Footprint } from './footprint.ts'
 import { Freezer } from './freezing.ts'
 import { Shield } from './inherited.ts'
 import { KeptArrays } from './kept-arrays.ts'
+import { ObjectView } from './object-view.ts'
 import { type ChangedLeaves, checkTree } from './tree.ts'
 import type { DeletedKeys, UnknownFields } from './unknown-fields.ts'
 
@@ -106,26 +107,32 @@ export class Draft implements CallState, DraftContext {
 
   see(stored: object, parent: DraftPart | undefined, key: unknown): unknown {
     if (Array.isArray(stored)) return new ListPart(stored, this, parent, key).view
-    if (stored.constructor === Object) return new ObjectPart(stored as never, this, parent, key).view
+    if (stored.constructor === Object) return new ObjectView(stored, this, parent, key).view
     if (stored instanceof Map || stored instanceof Set)
       return new CollectionPart(stored, this, parent, key).view
     if (stored instanceof Reference) return this.call?.own(stored as AnyRef & Reference) ?? stored
-    if (!types.isDate(stored) && !types.isTypedArray(stored))
-      return new ObjectPart(stored as never, this, parent, key).view
-    // A proxy cannot stand in for a Date or a typed array. So the method gets a copy, which is compared at the end.
-    const copy = types.isDate(stored) ? this.#copyDate(stored) : this.#copyArray(stored, { parent, key })
+    if (ArrayBuffer.isView(stored) || types.isDate(stored))
+      return this.#seeLeaf(stored as Binary | Date, parent, key)
+    return new ObjectView(stored, this, parent, key).view
+  }
+
+  /** A proxy cannot stand in for a Date or a typed array. So the method gets a copy, which is compared at the end. */
+  #seeLeaf(stored: Binary | Date, parent: DraftPart | undefined, key: unknown): object {
+    const copy = ArrayBuffer.isView(stored)
+      ? this.#copyArray(stored, { parent, key })
+      : this.#copyDate(stored)
     this.hasLeafCopies = true
     this.beforePatch(() => {
-      const isSame = types.isDate(stored)
-        ? Object.is((copy as Date).getTime(), stored.getTime())
-        : areEqual(stored, copy as Binary)
+      const isSame = ArrayBuffer.isView(stored)
+        ? areEqual(stored, copy as Binary)
+        : Object.is((copy as Date).getTime(), stored.getTime())
       if (!isSame) parent?.touch().add(key)
     })
     return copy
   }
 
   #copyDate(stored: Date): Date {
-    const copy = leafCopy(stored) as Date
+    const copy = new Date(stored.getTime())
     this.#dates ??= []
     this.#dates.push(copy)
     return copy
