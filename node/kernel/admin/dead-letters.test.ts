@@ -43,3 +43,21 @@ test('[letters-go-with-actor]: a deletion that could not reach the letters erase
   await mesh.clock.run(5000)
   expect(await letters()).toEqual([])
 })
+
+test('[letters-go-with-actor]: a deletion finds the letters that came after the deletion of another actor', async () => {
+  const mesh = kernelMesh()
+  const { runtime } = await mesh.add('a', [Mailer])
+  const targets = async () => (await mesh.await(runtime.deadLetters.list())).map(({ name }) => name)
+  const fail = async (name: string): Promise<void> => {
+    await mesh.await(runtime.ref(Mailer, name).open())
+    await mesh.await(runtime.ref(Mailer, name).send.mail())
+    await mesh.clock.run(1000)
+  }
+  await fail('first')
+  await mesh.await(runtime.ref(Mailer, 'innocent').open())
+  await mesh.await(runtime.delete('Mailer', 'innocent'))
+  await fail('second')
+  expect(await targets()).toEqual(['first', 'second'])
+  await mesh.await(runtime.delete('Mailer', 'second'))
+  expect(await targets()).toEqual(['first'])
+})

@@ -135,6 +135,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   readonly #publishing: Debounce
   /** The loads of the targets, and the `lastId` for which they were counted. */
   #counted: { readonly loads: Loads; readonly lastId: number } | undefined
+  /** At least the actors and types that letters are for or from. Without it, each deletion in the mesh would search all letters. */
+  #concerned: ReadonlySet<string> | undefined
   #notice = ''
   #isEnding = false
 
@@ -155,6 +157,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   keep(work: FailedWork): void {
     if (work.method === RESOLVE_WORKFLOW) return // The retry or drop has failed, because the workflow has ended with its actor.
     const { state } = this
+    this.#concerned = undefined
     if (work.seed && state.orphans?.delete(work.seed.id)) {
       if (work.origin.from !== work.target) this.keep(stubOf(work))
       return
@@ -216,9 +219,9 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   list({ actor, ids, limit = Number.POSITIVE_INFINITY }: DeadLetterQuery): readonly StoredLetter[] {
     const isAbout = ({ target, origin }: StoredLetter): boolean => target === actor || origin.from === actor
-    const wanted = ids && new Set(ids)
-    const letters = wanted ? this.#all().filter(({ id }) => wanted.has(id)) : this.#all()
-    return (actor === undefined ? letters : letters.filter(isAbout)).slice(-limit)
+    const wanted = this.#ids(ids)
+    if (actor === undefined) return this.#withIds(wanted.slice(-limit))
+    return this.#withIds(wanted).filter(isAbout).slice(-limit)
   }
 
   /** The store makes the groups, so that the arguments of thousands of letters need not travel. */
@@ -268,6 +271,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const isFrom = ({ from }: CallIssuer = {}): boolean =>
       from !== undefined && isGone(from) && !isReserved(from)
     this.#noteOrphans(isFrom)
+    this.#concerned ??= concernedBy(this.#all())
+    if (!this.#concerned.has(deleted)) return
     const own = this.#all().filter(
       ({ origin, target, at }) => (isGone(target) || isFrom(origin)) && at <= until,
     )
@@ -318,6 +323,20 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     return [...this.state.letters.values()]
   }
 
+  /** The IDs of all letters, or of those `among` the given ones, the oldest first. */
+  #ids(among?: readonly number[]): readonly number[] {
+    const { letters } = this.state
+    if (among === undefined) return [...letters.keys()]
+    if (among.length <= 1) return among.filter((id) => letters.has(id))
+    const wanted = new Set(among)
+    return [...letters.keys()].filter((id) => wanted.has(id))
+  }
+
+  #withIds(ids: readonly number[]): readonly StoredLetter[] {
+    const { letters } = this.state
+    return ids.map((id) => must(letters.get(id), 'the letter of a listed ID'))
+  }
+
   /** Removes the letters, and returns them in the order in which they failed. */
   #take(ids: readonly number[]): readonly StoredLetter[] {
     const { letters } = this.state
@@ -327,8 +346,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
         'BAD_INPUT',
         `there is no dead letter ${JSON.stringify(unknown)}, so nothing was done. It may have been retried or dropped: "mesh dead-letters" lists the current ones`,
       )
-    const wanted = new Set(ids)
-    const taken = this.#all().filter(({ id }) => wanted.has(id))
+    const taken = this.#withIds(this.#ids(ids))
     for (const letter of taken) this.#remove(letter)
     return taken
   }
@@ -366,7 +384,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   /** Call this last in a method, because a throw would not roll `#notice` back. `id` is that of the newest letter. */
-  #updateNotice(id = [...this.state.letters.keys()].at(-1)): void {
+  #updateNotice(id = this.#ids().at(-1)): void {
     const { letters } = this.state
     this.#notice = id === undefined ? '' : noticeOf(letters.size, must(letters.get(id), 'the newest letter'))
   }
@@ -387,6 +405,13 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
       .catch(() => {}) // There is no head at present, so try again below.
     this.#publishing.ask()
   }
+}
+
+function concernedBy(letters: readonly StoredLetter[]): ReadonlySet<string> {
+  const actors = letters.flatMap(({ target, origin: { from } }) =>
+    from === undefined ? [target] : [target, from],
+  )
+  return new Set([...actors, ...actors.map(typeOfActor)])
 }
 
 /** Restores the order of the sends from one sender to one target. IDs do not give it: a letter that fails again gets another. */

@@ -119,7 +119,7 @@ export class KvShard extends Actor<ShardState> {
   }
 
   keys(prefix: string): readonly string[] {
-    return [...this.state.entries.keys()].filter((key) => key.startsWith(prefix))
+    return keysIn(this.state.entries, { prefix })
   }
 
   /** For watches: the changes since the revision `after`, or undefined while there are none. */
@@ -134,30 +134,31 @@ function changesIn(state: ShardState, query: ShardQuery, asked: number): ShardCh
   const after = asked > revision ? 0 : asked
   const knowsAll = asked <= revision && after >= forgotten // [changes-since-revision]
   if (knowsAll && after === revision) return undefined
-  const changed = entriesOf(state, query).filter(([, { version }]) => version > after)
-  const gone = knowsAll ? goneIn(state, query).filter(([, version]) => version > after) : []
+  const changed = entriesIn(state.entries, query).filter(([, { version }]) => version > after)
+  const gone = knowsAll ? entriesIn(state.gone, query).filter(([, version]) => version > after) : []
   if (knowsAll && changed.length === 0 && gone.length === 0) return undefined
   const { entries, isAll } = page(changed)
   return {
     after: isAll ? revision : entries.at(-1)!.version,
     entries,
     gone,
-    keys: knowsAll ? undefined : entriesOf(state, query).map(([key]) => key),
+    keys: knowsAll ? undefined : keysIn(state.entries, query),
     revision,
   }
 }
 
-function entriesOf({ entries }: ShardState, query: ShardQuery): (readonly [string, KvShardEntry])[] {
-  if ('prefix' in query) return [...entries].filter(([key]) => key.startsWith(query.prefix))
-  const entry = entries.get(query.key)
-  return entry ? [[query.key, entry]] : []
+/** Reads no values: each would cost a view, which takes several times as long as its key. */
+function keysIn(table: ReadonlyMap<string, unknown>, query: ShardQuery): string[] {
+  if ('key' in query) return table.has(query.key) ? [query.key] : []
+  const keys: string[] = []
+  for (const key of table.keys()) if (key.startsWith(query.prefix)) keys.push(key)
+  return keys
 }
 
-function goneIn({ gone }: ShardState, query: ShardQuery): (readonly [string, number])[] {
-  if ('prefix' in query) return [...gone].filter(([key]) => key.startsWith(query.prefix))
-  const version = gone.get(query.key)
-  return version === undefined ? [] : [[query.key, version]]
-}
+const entriesIn = <Value>(
+  table: ReadonlyMap<string, Value>,
+  query: ShardQuery,
+): (readonly [string, Value])[] => keysIn(table, query).map((key) => [key, table.get(key)!])
 
 /** The oldest changes, as many as fit into one answer. */
 function page(changed: readonly (readonly [string, KvShardEntry])[]) {
