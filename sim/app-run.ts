@@ -109,6 +109,11 @@ export abstract class AppRun {
     return this.#restarted.has(machineOf(id))
   }
 
+  /** A change of the placement keys moves all shards. */
+  protected get hasChangedKey(): boolean {
+    return this.#keys?.hasChanged === true
+  }
+
   /** Plays the run under placement keys that change. */
   async underKeys(seed: number, play: () => Promise<void>): Promise<void> {
     this.#keys = new KeyChanges(this.mesh, seed, (kind) => this.count(kind))

@@ -21,6 +21,7 @@ const takesKey = (type: string, { layout, options }: Capability): boolean =>
   !isReserved(type) && layout === 'hashed' && !options.isolated && options.placement === undefined
 
 export class KeyChanges {
+  hasChanged = false
   readonly #mesh: SimMesh
   readonly #random: () => number
   readonly #count: (kind: string) => void
@@ -61,6 +62,7 @@ export class KeyChanges {
       if (this.#changesLeft-- <= 0) return
       const seen = this.#mesh.peers.values().next().value?.driver.registry
       this.#count(seen && this.#isInForce(seen) ? 'change of a key' : 'change of a pending key')
+      this.hasChanged = true
       this.#separator = this.#another()
       for (const offered of this.#offered.values()) this.#update(offered)
       // A new description makes a peer repeat its admission.

@@ -8,6 +8,7 @@ import { meshOf } from '../actor-stage.ts'
 interface Hooks {
   /** Runs in each hook and each tick, after the event was noted and broadcast. */
   readonly after?: (event: string, room: Room) => unknown
+  readonly resumed?: (user: unknown, room: Room) => Promise<void>
 }
 
 let hooks: Hooks = {}
@@ -23,7 +24,9 @@ class Room extends Actor<
   protected override onConnect({ user }: Connection) {
     return this.note(`+${user}`)
   }
-  protected override onResume(): void {}
+  protected override onResume({ user }: Connection) {
+    return hooks.resumed?.(user, this)
+  }
   protected override onMessage(_: Connection, message: string) {
     return this.note(message)
   }
@@ -338,6 +341,27 @@ test('a host that is short of memory closes the connections that keep an actor a
   await at.mesh.clock.run(10_000)
   expect(socket.live).toBe(false)
   expect(await socket.ended).toMatchObject({ code: 1012 })
+})
+
+test('a client that closes right after its resume still gets its onResume first [gap-is-told]', async () => {
+  const { at, host, connect, run, events } = await begin()
+  const sockets = [connect('ada'), connect('bo')]
+  await run(1000)
+  const slow = Promise.withResolvers<void>()
+  hooks = { resumed: (user, room) => slow.promise.then(() => room.note(`~${user}`)) }
+  at.mesh.kill(host)
+  await at.mesh.until('both have resumed', () => sockets.every(({ socket }) => socket.resumes > 0))
+  for (const { socket } of sockets) socket.close(4001)
+  await run(100)
+  slow.resolve()
+  await run(2000)
+  for (const user of ['ada', 'bo'])
+    expect((await events()).filter((event) => event.endsWith(user))).toEqual([
+      `+${user}`,
+      `~${user}`,
+      `-${user}`,
+    ])
+  expect(sockets.map(({ code }) => code)).toEqual([4001, 4001])
 })
 
 test('a connection that was closed just before a move is not resumed at the next host [gap-is-told]', async () => {
