@@ -29,7 +29,7 @@ const PHASES: Record<LivePhase, Phase> = {
   },
   chat: {
     plan: CHAT,
-    times: { warmUpMs: 200, forMs: 800 },
+    times: { warmUpMs: 100, forMs: 700 },
     figures: [
       [
         'a durable message to 20',

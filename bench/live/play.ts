@@ -18,8 +18,8 @@ export interface Plan {
 
 export const CHAT: Plan = {
   type: 'Chat',
-  rooms: 25,
-  sockets: 500,
+  rooms: 15,
+  sockets: 300,
   perSecond: 100,
   messageOf: () => ({ text: randomBytes(50).toString('hex') }),
 }
@@ -48,7 +48,7 @@ type Hear = (message: { readonly n: number }) => void
 
 const OPENING_AT_ONCE = 16
 /** Time for the servers to end the connections of sockets that have closed. */
-const CLOSING_MS = 700
+const CLOSING_MS = 500
 
 const CLIENTS = {
   'raw sockets'(port: number, token: string, type: string, name: string, hear: Hear): Socket {
