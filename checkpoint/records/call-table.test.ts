@@ -13,6 +13,14 @@ const call = (n: number, own: number, all: number, path = ''): SettledCall => ({
 })
 
 describe('call table', () => {
+  test('a loaded result does not keep the block around it in memory', () => {
+    const block = new Uint8Array(100_000).fill(7)
+    const table = CallTable.from([[caller, 5, 5, [[5, '', block.subarray(10, 13), 1]]]])
+    const [loaded] = table.toData().flatMap(([, , , entries]) => entries.map(([, , bytes]) => bytes))
+    expect(loaded).toEqual(Uint8Array.of(7, 7, 7))
+    expect(loaded?.buffer.byteLength).toBe(3)
+  })
+
   test('[keep-result-until-confirmed], [expired-never-runs]: an entry goes when its low-water mark passes, and is refused from then on', () => {
     const table = new CallTable()
     table.settle(call(5, 5, 3), 1)

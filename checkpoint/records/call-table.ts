@@ -147,7 +147,8 @@ export class CallTable {
     const table = new CallTable()
     for (const [boot, own, all, entries, sent = 0, ranges = NO_RANGES] of data) {
       const caller: Caller = { own, all, ranges, sent, bytes: 0, entries: new Map() }
-      for (const [n, path, result, sequence] of entries) table.#put(caller, { n, path, result, sequence })
+      for (const [n, path, result, sequence] of entries)
+        table.#put(caller, { n, path, result: kept(result), sequence })
       table.#callers.set(boot, caller)
     }
     return table
