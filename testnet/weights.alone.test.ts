@@ -15,8 +15,11 @@ const COUNT = BYTES / Float64Array.BYTES_PER_ELEMENT
 const CHECKPOINTS = 20
 /** Four checkpoints, and journals that are too small to be rolled. */
 const MOST_DISK_BYTES = 4 * BYTES + 64e6
-/** Copies in three threads, with their garbage. A host that kept each checkpoint would need more. */
-const MOST_MEMORY_BYTES = 14 * BYTES + 1e9
+/**
+ * The peer, the worker and the reader have the state. Two of them also have the next state, while it travels. A reader that
+ * starts keeps an older one. Garbage is gone before the next copy is made [huge-garbage-goes-at-once].
+ */
+const MOST_MEMORY_BYTES = 7 * BYTES + 1e9
 const TEST_MS = 1_800_000
 const PATIENCE = { timeout: TEST_MS / 3, interval: 100 }
 const SAMPLE_MS = 250
@@ -39,9 +42,15 @@ const diskBytes = (directory: string): number =>
     0,
   )
 
-/** Only Linux has the file. */
-const peakMemoryBytes = (pid: number | undefined): number =>
-  1024 * Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 0)
+/** Of the process and its workers together. Only Linux has the files. */
+function memoryBytes(pid: number | undefined): number {
+  const own = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1] ?? 0
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').match(/\d+/g) ?? []
+  return children.reduce(
+    (sum, child) => sum + (tryRead(() => memoryBytes(Number(child))) ?? 0),
+    1024 * Number(own),
+  )
+}
 
 /** Follows each peer's memory over all its starts, and the growth of its disk from now on. */
 function followUse(net: Testnet) {
@@ -56,7 +65,7 @@ function followUse(net: Testnet) {
     for (const use of all) {
       use.disk = tryRead(() => diskBytes(use.peer.dir) - use.empty) ?? use.disk
       use.peakDisk = Math.max(use.peakDisk, use.disk)
-      use.peakMemory = Math.max(use.peakMemory, tryRead(() => peakMemoryBytes(use.peer.pid)) ?? 0)
+      use.peakMemory = Math.max(use.peakMemory, tryRead(() => memoryBytes(use.peer.pid)) ?? 0)
     }
   }, SAMPLE_MS)
   onTestFinished(() => clearInterval(timer))

@@ -26,7 +26,7 @@ const WORKERS_PER_CORE = 4
 export const CLIENT_BYTES = Symbol.for('actor-mesh.clientBytes')
 
 /** The limits of the process, in bytes. */
-export interface MemoryLimits extends Partial<Pick<RuntimeLimits, 'hasHeapFor'>> {
+export interface MemoryLimits extends Partial<Pick<RuntimeLimits, 'hasHeapFor' | 'collectIfHuge'>> {
   /** Without a limit: 0, or more than the machine has. */
   readonly container: number
   readonly machine: number
@@ -42,6 +42,7 @@ export interface MemoryBudget {
     | 'stateBytes'
     | 'arrayBytes'
     | 'hasHeapFor'
+    | 'collectIfHuge'
     | 'crowd'
     | 'workers'
     | 'workerBytes'
@@ -62,7 +63,13 @@ export interface MemoryBudget {
 /** `wanted`: the option `memoryBytes`, which is for the whole machine. `processes`: how many run actors on its data directory. */
 export function memoryBudget(
   wanted: number | undefined,
-  { container, machine, heap, hasHeapFor = defaultLimits.hasHeapFor }: MemoryLimits,
+  {
+    container,
+    machine,
+    heap,
+    hasHeapFor = defaultLimits.hasHeapFor,
+    collectIfHuge = defaultLimits.collectIfHuge,
+  }: MemoryLimits,
   processes = 1,
   cores = availableParallelism(),
 ): MemoryBudget {
@@ -79,6 +86,7 @@ export function memoryBudget(
       stateBytes: Math.max(LEAST_STATE_BYTES, part(1 / 8, heap / 5)),
       arrayBytes: Math.max(LEAST_STATE_BYTES, Math.floor(bytes / 4)),
       hasHeapFor,
+      collectIfHuge,
       // Memory that nobody has granted is taken only for actors that are in use.
       crowd: granted === undefined ? CROWD : Number.POSITIVE_INFINITY,
       workers: Math.max(2, part(WORKERS_SHARE / WORKER_BYTES, workersForCores)),

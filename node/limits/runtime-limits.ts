@@ -31,6 +31,8 @@ export interface RuntimeLimits {
   readonly arrayBytes: number
   /** Whether the heap has room for so many more bytes now. See ports/heap.ts. */
   readonly hasHeapFor: (mostBytes: number, weigh?: () => number) => boolean
+  /** Hears of the bytes that a change or a load has left as garbage [huge-garbage-goes-at-once]. */
+  readonly collectIfHuge: (garbageBytes: number) => void
   /** While more actors are awake, small ones without an `idleMs` of their own are passivated after seconds. */
   readonly crowd: number
   /** The workers of actors with `isolation`. More wait, or take one of a reserve of the same size (workers/worker-slots.ts). */
@@ -70,6 +72,7 @@ export const defaultLimits: RuntimeLimits = {
   stateBytes: Number.POSITIVE_INFINITY,
   arrayBytes: Number.POSITIVE_INFINITY,
   hasHeapFor: () => true,
+  collectIfHuge: () => {},
   crowd: Number.POSITIVE_INFINITY,
   workers: 16,
   workerBytes: 1024 * 1024 * 1024,

@@ -2,6 +2,9 @@
 //
 // - [full-heap-admits-nothing-large] States, answers, watches and requests each have a bound, but those bounds together are more
 //   than a small heap, and the app's own objects come on top. So whoever is about to make many objects asks `hasHeapFor` first.
+// - [huge-garbage-goes-at-once] V8 leaves gigabytes of dead typed arrays in memory before it hurries: five old versions of a large
+//   model. Nobody may free those by hand, because a read or a backup may still use one. So whoever has replaced a huge array
+//   calls `collectIfHuge`.
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -15,6 +18,10 @@ const FULL = 0.8
 const SMALL_BYTES = 2 ** 20
 /** After a collection that has freed too little, the next one waits this many times as long as that one took. */
 const PAUSE_PER_COLLECTION = 10
+/** Less garbage is left to V8. */
+export const HUGE_BYTES = 32 * 2 ** 20
+/** A collection holds calls up for a time that grows with the heap. So it has to free this many times the heap's size. */
+const GARBAGE_PER_HEAP = 2
 
 let collector: NodeJS.GCFunction | undefined
 let lastCollection = { liveBytes: 0, pausesUntil: 0 }
@@ -48,6 +55,12 @@ export function hasHeapFor(mostBytes: number, weigh?: () => number): boolean {
   const liveBytes = getHeapStatistics().used_heap_size
   lastCollection = { liveBytes, pausesUntil: now + PAUSE_PER_COLLECTION * (now - since) }
   return liveBytes + bytes <= room
+}
+
+/** [huge-garbage-goes-at-once]. `garbageBytes`: about the size of what has just become garbage. */
+export function collectIfHuge(garbageBytes: number): void {
+  if (garbageBytes < HUGE_BYTES) return
+  if (garbageBytes >= GARBAGE_PER_HEAP * getHeapStatistics().used_heap_size) collectGarbage()
 }
 
 export function collectGarbage(type: 'major' | 'minor' = 'major'): void {

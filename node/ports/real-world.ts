@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import type { Random } from '../../mesh/env.ts'
 import type { MemoryLimits } from '../limits/memory-budget.ts'
-import { hasHeapFor, heapLimit } from './heap.ts'
+import { collectIfHuge, hasHeapFor, heapLimit } from './heap.ts'
 import { fixHeapGrowth } from './heap-flags.ts'
 import type { Clock } from './ports.ts'
 import { totalUsage } from './process-usage.ts'
@@ -32,6 +32,7 @@ export const realMemoryLimits = (): MemoryLimits => ({
   machine: totalmem(),
   heap: heapLimit(),
   hasHeapFor,
+  collectIfHuge,
 })
 
 export const realRandom: Random = {

@@ -36,14 +36,17 @@ export class Model extends Actor<Weights> {
     this.state.weights = new Float64Array(count)
   }
   /** Trains until the file exists. Returns the number of all steps. */
-  async train(stopFile: string): Promise<number> {
+  train(stopFile: string): Promise<number> {
+    return this.#train(stopFile)
+  }
+  trainRelaxed(stopFile: string): Promise<number> {
+    return this.#train(stopFile)
+  }
+  async #train(stopFile: string): Promise<number> {
     if (existsSync(stopFile)) return this.state.step
     await sleep(PAUSE_MS)
     takeStep(this.state.weights, this.state.step++, this.state.rate)
     return this.checkpoint()
-  }
-  trainRelaxed(stopFile: string): Promise<number> {
-    return this.train(stopFile)
   }
   progress(): { step: number; upgradedAt: number | undefined } {
     return { step: this.state.step, upgradedAt: this.state.upgradedAt }

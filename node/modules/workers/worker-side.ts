@@ -23,7 +23,9 @@ import { UnfitState } from '../../kernel/execute/migration.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
+import { collectIfHuge, HUGE_BYTES } from '../../ports/heap.ts'
 import type { Clock } from '../../ports/ports.ts'
+import { afterMicrotasks } from '../../scheduling/after-microtasks.ts'
 import { connectionsByContext } from '../connections/actor-side.ts'
 import { declaredIndexes } from '../queries/rows/indexes.ts'
 import { ReceivedArguments } from './large-arguments.ts'
@@ -178,6 +180,7 @@ export class WorkerSide {
     this.#spare?.end()
     this.#spare = undefined
     this.#executor.changed(this.#version())
+    collectIfHuge(change.patches.length) // The arrays that the patch has replaced.
   }
 
   #version(): StateVersion {
@@ -247,7 +250,8 @@ export class WorkerSide {
     const execute = () => (this.#isReader ? this.#read(work) : this.#executor.run(work))
     const ran = new Promise<MethodOutcome | undefined>((resolve) => resolve(outside(execute)))
     ran.then(
-      (outcome) => this.#done(run, outcome && kind === 'tracked' ? this.#encoded(method, outcome) : outcome),
+      (outcome) =>
+        this.#returned(run, outcome && kind === 'tracked' ? this.#encoded(method, outcome) : outcome),
       (error: unknown) => this.#done(run, { error: toFrame(error) }),
     )
     const spendArgs = (): void => this.#spendCopied(args)
@@ -294,6 +298,19 @@ export class WorkerSide {
     } catch (error) {
       return { error: toFrame(explain(this.#info, method, error)) }
     }
+  }
+
+  /**
+   * The method's copies of huge arrays go before the peer makes room for the patch [huge-garbage-goes-at-once]. `KeptArrays` has
+   * just made weak references to those copies, and V8 keeps their targets until no microtask is left.
+   */
+  #returned(run: number, outcome: MethodOutcome | undefined): void {
+    const patchBytes = (outcome && 'patches' in outcome && outcome.patches?.length) || 0
+    if (patchBytes < HUGE_BYTES) return this.#done(run, outcome)
+    afterMicrotasks(() => {
+      collectIfHuge(patchBytes)
+      this.#done(run, outcome)
+    })
   }
 
   #done(run: number, outcome: MethodOutcome | undefined): void {

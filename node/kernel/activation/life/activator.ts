@@ -336,6 +336,7 @@ export class Activator {
     try {
       const log = await (living ? converter.starting(living, construct, signal) : fresh())
       const live = this.#liveActor(entry, opened(), log, restored)
+      if (living) services.limits.collectIfHuge(log.bytes) // The blocks from which the state was decoded.
       await opened().begin(versionOf(log), living === undefined)
       signal.throwIfAborted()
       return live

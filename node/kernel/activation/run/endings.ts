@@ -210,6 +210,7 @@ export class Endings {
     try {
       taskQueue.record(changes, commit)
       if (patches !== undefined) for (const guard of this.#guards) guard.recorded?.(log, patches)
+      if (patches !== undefined) services.limits.collectIfHuge(patches.length) // The arrays that the patch has replaced.
       if (patches !== undefined) executor.changed(versionOf(log), patches)
       else if (!changesSectionsVisibly(changes) && !changesAlarms(changes)) return
       for (const observer of observers) observer.changed?.()
