@@ -14,7 +14,7 @@ const BUDGET_PER_ACTOR_BYTE = 5
 /** The rest of a container is for peaks, and for the app. */
 const CONTAINER_SHARE = 0.75
 /** Most calls of a skewed load find their actor among this many, and collecting them takes only milliseconds. */
-const CROWD = 3000
+const CROWD = 1500
 /** What a worker takes before its code and its state, without the pages of Node.js that all processes share. */
 const WORKER_BYTES = 32 * MIB
 /** The workers take this share of the budget, and their reserve as much again. */
