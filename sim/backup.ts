@@ -23,6 +23,7 @@ export const takeBackup = (
         filter.survey({ log: journal.key, blockNumber, block })
       return [journal.key, blocks] as const
     })
+    filter.endSurvey()
     return {
       ...moment,
       journals: new Map(stored.map(([key, blocks]) => [key, blocks.map((block) => filter.filter(block))])),

@@ -11,6 +11,7 @@ import {
   encodeBlock,
   encodeSnapshot,
   isFreed,
+  isTaken,
   isTombstone,
   type RecordPart,
   readHeader,
@@ -21,6 +22,7 @@ import { tryRead } from '../../../../checkpoint/shapes.ts'
 import { type ActorKey, isBoot } from '../../../../mesh/ids.ts'
 import { counted } from '../../../../mesh/registry/shards.ts'
 import type { RegistryTable } from '../../../../mesh/registry/state.ts'
+import { isUncounted } from '../../../kernel/storage/compaction/recount.ts'
 import { isExpired } from '../../../kernel/storage/read/passive.ts'
 import { DEAD_LETTERS } from '../../../kernel/task-queue/failed-work.ts'
 import { isAppOutbox } from '../../../kernel/type/reserved.ts'
@@ -59,6 +61,8 @@ export class BackupFilter {
   readonly #incarnations = new Map<ActorKey, number>()
   /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters or an outbox. */
   readonly #firsts = new Map<ActorKey, RecordVersion>()
+  /** By actor of an uncounted shard, its newest record that says whether it counts. */
+  readonly #newest = new Map<ActorKey, RecordVersion & { readonly isTaken: boolean }>()
   /** The parts of tombstones whose last part is still to come. */
   readonly #begun = new Map<ActorKey, readonly RecordPart[]>()
 
@@ -72,11 +76,30 @@ export class BackupFilter {
   survey(placed: PlacedBlock): void {
     // Count the actors in this pass, because the second pass may drop the records with the tallies.
     for (const { actor, incarnation, epoch, sequence, kind, tags } of countActors(this.#table, placed)) {
+      const version = { incarnation, epoch, sequence }
+      if (
+        isUncounted(this.#table.shards.of(actor)!) &&
+        compare(version, this.#newest.get(actor) ?? version) >= 0
+      )
+        this.#newest.set(actor, { ...version, isTaken: isTaken(tags ?? {}) })
       if (kind === 'delta') continue
       this.#incarnations.set(actor, Math.max(incarnation, this.#incarnations.get(actor) ?? 0))
       if (!isTombstone(tags) && actor !== DEAD_LETTERS && !isAppOutbox(actor)) continue
-      const version = { incarnation, epoch, sequence }
       if (compare(version, this.#firsts.get(actor) ?? version) >= 0) this.#firsts.set(actor, version)
+    }
+  }
+
+  /**
+   * Ends the first pass. Counts the shards whose placement key has just changed. The restored mesh could not: it would miss an
+   * inherited actor that was deleted since, and subtract its deletion all the same.
+   */
+  endSurvey(): void {
+    const { shards } = this.#table
+    const taken = this.#newest.keys().filter((actor) => this.#newest.get(actor)!.isTaken)
+    const byShard = Map.groupBy(taken, (actor) => shards.keyOf(actor))
+    for (const shard of [...shards.values()].filter(isUncounted)) {
+      const census = { count: byShard.get(shard.key)?.length ?? 0, tallies: shard.census!.tallies }
+      shards.set(shard.key, { ...shard, census })
     }
   }
 

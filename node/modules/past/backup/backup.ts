@@ -115,6 +115,7 @@ export class Backups {
       for await (const blocks of this.#scan(journal, lease))
         for (const block of blocks) filter.survey({ log: journal.key, blockNumber: blockNumber++, block })
     }
+    filter.endSurvey()
     const scan = (journal: JournalEntry): BlockStream => this.#scan(journal, lease)
     async function* filtered(journal: JournalEntry): BlockStream {
       for await (const blocks of scan(journal)) yield blocks.map((block) => filter.filter(block))
