@@ -4,6 +4,7 @@
 import type { Capabilities, Capability } from '../mesh/capabilities.ts'
 import { type PeerId, typeOfActor } from '../mesh/ids.ts'
 import { companionsOf } from '../mesh/registry/placement-keys.ts'
+import { hasOlderHost } from '../mesh/registry/rekeying.ts'
 import { sizeOf } from '../mesh/registry/shard-table.ts'
 import type { RegistryState } from '../mesh/registry/types.ts'
 import { isReserved } from '../node/kernel/type/reserved.ts'
@@ -101,14 +102,16 @@ export class KeyChanges {
     this.#mesh.failures.push(wrong)
   }
 
-  #isInForce({ shards, peers, boots }: RegistryState): boolean {
+  #isInForce(registry: RegistryState): boolean {
+    const { shards, peers, boots } = registry
     return peers
       .values()
       .filter(({ boot, canHost }) => canHost && boots.get(boot)?.status === 'live')
       .flatMap(({ capabilities = {} }) => Object.entries(capabilities))
       .every(([type, capability]) => {
         const known = shards.types.get(type)
-        return !takesKey(type, capability) || (known?.keySeparator === this.#separator && !known?.rekeying)
+        if (!takesKey(type, capability) || hasOlderHost(registry, type)) return true // [switch-needs-able-hosts]
+        return known?.keySeparator === this.#separator && !known?.rekeying
       })
   }
 }

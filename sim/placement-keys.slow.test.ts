@@ -1,6 +1,6 @@
 // Placement keys on whole peers: where actors live, and how a type that has actors gets a key.
 
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type ActorKey, typeOfActor } from '../mesh/ids.ts'
 import { livingIn, sizeOf } from '../mesh/registry/shard-table.ts'
 import { Actor } from '../node/api/actor.ts'
@@ -8,6 +8,7 @@ import type { ActorOptions } from '../node/api/actor-options.ts'
 import { pendingKeys } from '../node/ops/observe/key-warnings.ts'
 import { sleep } from '../node/ports/timing.ts'
 import { RuntimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
+import { takeBackup } from './backup.ts'
 import { MODES } from './modes.ts'
 
 const KEY: ActorOptions = { placementKey: { before: ':' } }
@@ -183,11 +184,72 @@ describe('a type that has actors', () => {
     await wait(5000)
     expect(known()).not.toHaveProperty('rekeying')
     expect(pendingKeys(mesh.registry)).toMatchObject([
-      { code: 'KEY_PENDING', text: expect.stringContaining('Give all hosts the same class') },
+      { code: 'KEY_PENDING', text: expect.stringContaining('same class: c still has') },
     ])
     await deploy(KEY, 'c')
     await inForce(':')
     expect(pendingKeys(mesh.registry)).toEqual([])
+  })
+
+  test('[switch-needs-able-hosts] keeps most actors running if the only host of a newer version is lost', async () => {
+    const { mesh, call, each, known, deploy, inForce, wait } = await stage({})
+    await each(NAMES, 'add', 1)
+    const keyed = classesWith(KEY)
+    class Account extends keyed.Account {
+      static readonly version = 1
+      static migrate(state: object) {
+        return state
+      }
+    }
+    const restartWithNewer = async (name: string) => {
+      mesh.release({ ...keyed, Account })
+      await mesh.restart(name)
+    }
+    mesh.crash('c')
+    await restartWithNewer('c')
+    await mesh.await(mesh.move('Account/t0:ada', 'c'))
+    await mesh.untilTrue(() => mesh.hostOf('Account/t0:ada') === 'c')
+    await each(['t0:ada'], 'add', 0)
+    await deploy(KEY, 'ab')
+    await wait(30_000)
+    expect(pendingKeys(mesh.registry)).toMatchObject([{ text: expect.stringContaining('newest version') }])
+
+    const spared = NAMES.filter((name) => !mesh.registry.shards.of(`Account/${name}` as ActorKey)?.version)
+    mesh.crash('c')
+    await wait(30_000)
+    expect(known().keySeparator).toBeUndefined()
+    expect(await mesh.await(mesh.node('a').runtime.call('Account', spared[0]!, 'get', []))).toBe(1)
+
+    await restartWithNewer('c')
+    for (const name of 'ab') {
+      mesh.crash(name)
+      await restartWithNewer(name)
+    }
+    await inForce(':')
+    expect(await mesh.await(call('Account', 't0:ada', 'get'))).toBe(1)
+  })
+
+  test('is counted by a backup that comes before its owners have counted it', async () => {
+    const { mesh, each, known, deploy } = await stage({})
+    await each(NAMES, 'add', 1)
+    await deploy(KEY)
+    for (const { runtime } of mesh.nodes.values()) {
+      const handle = runtime.parts.mesh
+      const command = handle.command.bind(handle)
+      vi.spyOn(handle, 'command').mockImplementation((its, ...rest) =>
+        its.kind === 'recounted' ? Promise.reject(new Error('no head')) : command(its, ...rest),
+      )
+    }
+    await mesh.untilTrue(() => known().keySeparator === ':')
+    await each(['t0:ada', 't1:bob'], 'quit')
+    await each(['t1:bob', 't2:new'], 'add', 1)
+    expect(mesh.registry.shards.of('Account/t0' as ActorKey)?.census).toHaveProperty('estimate')
+
+    const { shards } = (await mesh.await(takeBackup(mesh, mesh.node('a').runtime))).registry
+    const living = [...NAMES.slice(1), 't2:new'].map((name) => `Account/${name}` as ActorKey)
+    const byShard = Map.groupBy(living, (actor) => shards.keyOf(actor))
+    for (const { key, census } of shards.values().filter(({ key }) => typeOfActor(key) === 'Account'))
+      expect(census).toEqual({ count: byShard.get(key)?.length ?? 0, tallies: expect.anything() })
   })
 
   test.each([1, 2, 3])(

@@ -7,7 +7,7 @@ import { hasRoom } from '../placement/fit.ts'
 import { Occupancy } from '../placement/occupancy.ts'
 import { followOwner } from './migrations.ts'
 import { awaitsSwitch, isPausedForKey } from './rekeying.ts'
-import { occupantOf } from './shard-table.ts'
+import { neededVersion, occupantOf } from './shard-table.ts'
 import type { RegistryTable } from './state.ts'
 import type { PeerEntry, RegistryState, ShardEntry } from './types.ts'
 
@@ -18,10 +18,6 @@ function ablePeer(state: RegistryState, boot: BootId): PeerEntry | undefined {
     if (peer.boot === boot) return !peer.leaving && peer.canHost ? peer : undefined
   return undefined
 }
-
-/** The lowest version of the class that can read the shard's states. Without an owner and segments, it has none. */
-export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): number =>
-  owner === null && segments.length === 0 ? 0 : version
 
 /**
  * Whether the shard, which holds no resources there yet, may live on that boot [registry-checks-placement],

@@ -17,14 +17,16 @@
 // - [switch-needs-new-journals] At the switch, all segments are in journals that were opened after `begin`. So each name that
 //   has a record in any of them has its newest one in a listed segment. A loss of records voids that, so `begin` is repeated.
 // - [switch-needs-no-owner] At the switch, no shard of the type has an owner. Otherwise a name would have two.
+// - [switch-needs-able-hosts] Each new shard needs the newest class version of all former ones. So the key waits while a host has
+//   an older class. Otherwise all actors would depend on the first host of a deployment, or have no host if that one is down.
 // - [inherited-segments-are-unsorted] What was found out about an inherited segment by shard is void: its due times, its
 //   tallies, and which shards have actors in it. So a new shard's count is an estimate, until its owner has counted the names.
 
-import { capabilityAt, type KnownType } from '../capabilities.ts'
+import { capabilityAt, type KnownType, versionAt } from '../capabilities.ts'
 import { type ActorKey, shardKey, typeOfActor } from '../ids.ts'
 import { sameClass } from './class.ts'
 import { liveHostsOf, shardsOfType } from './migrations.ts'
-import { livingIn, MAX_NOTICES } from './shard-table.ts'
+import { livingIn, MAX_NOTICES, neededVersion } from './shard-table.ts'
 import type { RegistryTable } from './state.ts'
 import type { CommandOf, CommandResult, JournalEntry, RegistryState, Segment, ShardEntry } from './types.ts'
 
@@ -40,6 +42,12 @@ export function wantedSeparator(state: RegistryState, type: string): string | un
   if (state.shards.types.get(type)?.layout !== 'hashed') return undefined
   const wanted = new Set(liveHostsOf(state, type).map((host) => capabilityAt(host, type)?.keySeparator))
   return wanted.size === 1 ? [...wanted][0] : null
+}
+
+/** Whether a live host could not own one of the type's shards, because its class is too old [switch-needs-able-hosts]. */
+export function hasOlderHost(state: RegistryState, type: string): boolean {
+  const needed = shardsOfType(state, type).reduce((most, shard) => Math.max(most, neededVersion(shard)), 0)
+  return liveHostsOf(state, type).some((host) => versionAt(host, type) < needed)
 }
 
 /** Whether the calls of the type wait, because its key is about to change. */
@@ -90,6 +98,7 @@ export function dueStep(state: RegistryState, type: string): RekeyStep | undefin
   if (wanted === known.keySeparator) return rekeying && 'cancel'
   // A downgrade goes shard by shard, and the switch would mix their versions.
   if (wanted === null || known.downgradeTo !== undefined) return rekeying?.isPaused && 'resume'
+  if (hasOlderHost(state, type)) return rekeying?.isPaused && 'resume' // [switch-needs-able-hosts]
   const shards = shardsOfType(state, type)
   if (shards.length === 0) return 'switch'
   if (rekeying?.losses !== lossesOf(known, shards)) return 'begin'
@@ -152,9 +161,10 @@ export function switchKey(table: RegistryTable, type: string): void {
 
   const living = livingIn(former)
   // Readers compare these counts with earlier ones, so none may fall for any name.
-  const counts = (['recoveries', 'crashes', 'losses', 'version'] as const)
+  const counts = (['recoveries', 'crashes', 'losses'] as const)
     .map((name) => [name, highest((shard) => shard[name])] as const)
     .filter(([, count]) => count > 0)
+  const version = highest(neededVersion)
   const byShard = <Item extends { readonly actor: ActorKey }>(items: readonly Item[]) =>
     Map.groupBy(items, ({ actor }) => shards.keyOf(actor))
   const notices = byShard(former.flatMap((shard) => shard.notices ?? []))
@@ -171,6 +181,7 @@ export function switchKey(table: RegistryTable, type: string): void {
       census: { count: estimate, tallies: [], estimate }, // [inherited-segments-are-unsorted]
       restarts: highest(({ restarts }) => restarts),
       ...Object.fromEntries(counts),
+      ...(version > 0 && { version }),
       ...(notices.has(key) && { notices: notices.get(key)!.slice(-MAX_NOTICES) }),
       ...(poisonChecks.has(key) && { poisonChecks: poisonChecks.get(key) }),
       status: { kind: 'running' },

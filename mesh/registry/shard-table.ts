@@ -25,6 +25,10 @@ export function occupantOf(shard: ShardEntry): Occupant {
 export const shardNumberOf = (actor: ActorKey, shards: number, keySeparator?: string): number =>
   hash53(keySeparator === undefined ? actor : placementKeyOf(actor, keySeparator)) % shards
 
+/** The lowest version of the class that can read the shard's states. Without an owner and segments, it has none. */
+export const neededVersion = ({ owner, segments, version = 0 }: ShardEntry): number =>
+  owner === null && segments.length === 0 ? 0 : version
+
 /** About how many actors the shard has. */
 export const sizeOf = ({ key, census, vacancy }: ShardEntry): number =>
   isHashed(key) ? Math.max(0, census?.count ?? 0) : Number(vacancy === undefined)

@@ -2,7 +2,7 @@
 
 import { capabilityAt } from '../../../mesh/capabilities.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
-import { KEYS_SINCE, wantedSeparator } from '../../../mesh/registry/rekeying.ts'
+import { hasOlderHost, KEYS_SINCE, wantedSeparator } from '../../../mesh/registry/rekeying.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import type { HotKey } from '../../kernel/host/hot-keys.ts'
 import type { Warning } from './lasting-warnings.ts'
@@ -26,7 +26,15 @@ export function pendingKeys(registry: RegistryState | undefined): readonly Warni
 
 function whyPending(registry: RegistryState, type: string): string {
   if (registry.version < KEYS_SINCE) return 'Finalize the upgrade of actor-mesh, as "mesh status" says'
-  if (wantedSeparator(registry, type) === null) return 'Give all hosts the same class'
+  if (wantedSeparator(registry, type) === null) {
+    const inForce = registry.shards.types.get(type)?.keySeparator
+    const former = liveHostsOf(registry, type).find(
+      (host) => capabilityAt(host, type)?.keySeparator === inForce,
+    )
+    return `Give all hosts the same class${former ? `: ${former.name} still has the former one` : ''}`
+  }
+  if (hasOlderHost(registry, type)) return 'Give all hosts the newest version of the class'
+  if (registry.shards.types.get(type)?.downgradeTo !== undefined) return 'Its downgrade has to end first'
   return 'Their states are being copied, which needs all replicas. Then their calls pause for a moment'
 }
 
