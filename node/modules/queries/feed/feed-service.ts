@@ -76,10 +76,8 @@ const AT_HAND_PER_TURN = 1024
 const SMALL_BYTES = 16 * 1024
 /** An answer ends at this size, and the reader asks again for the other names. */
 const ANSWER_BYTES = 4 * 1024 * 1024
-/** Background work begins fewer loads at a time, because calls wait behind these loads. */
+/** Background work loads fewer states at a time, because calls wait behind these loads. */
 const BACKGROUND_LOADS = 8
-/** But it has this many under way. They mostly wait for a disk or a quorum, and their conversions share a block of the journal. */
-const BACKGROUND_WAVE = 64
 /** A tail waits only this long for its states, or its reader would time out. The reader then asks for them with `STATES`. */
 const TAIL_STATES_MS = 500
 /** Loading a state costs as much as indexing this many actors. */
@@ -296,7 +294,7 @@ export class FeedService {
       const type = typeOfActor(asked.actors[0]![0])
       const expected = this.#expected.get(type) ?? ANSWER_BYTES
       const fitting = Math.min(
-        asked.isBackground ? BACKGROUND_WAVE : Number.POSITIVE_INFINITY,
+        asked.isBackground ? BACKGROUND_LOADS : Number.POSITIVE_INFINITY,
         Math.floor((ANSWER_BYTES - total) / expected),
       )
       if (fitting < 1 && found.length > 0) break
@@ -374,7 +372,6 @@ export class FeedService {
       const [key, epoch] = actors[n]!
       loaded[n] = await this.#lookUp(key, epoch, wave, found)
     }
-    const running: Promise<unknown>[] = []
     while (missing.length > 0) {
       const fitting = Math.floor(wave.room / Math.max(expected, wave.largest))
       const some = missing.splice(0, Math.max(1, Math.min(most, fitting)))
@@ -384,16 +381,12 @@ export class FeedService {
           some.length * LOAD_COST,
           some.length * (this.#expected.get(typeOfActor(actors[0]![0])) ?? 0),
         )
-      const loads = Promise.all(some.map(load))
-      loads.catch(() => {}) // It is awaited with `running`.
-      running.push(loads)
-      if (!isBackground || wave.largest > 2 * expected) await loads
+      await Promise.all(some.map(load))
       // If the estimate was wrong, the answer ends early. So its room must go to its first states.
       if (wave.largest > 2 * expected) missing.sort(byPlace)
       if (wave.room <= 0 || left.size > 0) for (const { n } of missing.splice(0)) left.add(actors[n]![0])
       if (missing.length > 0 && isBulk(wave)) await pause() // [scan-is-awaited]
     }
-    await Promise.all(running)
   }
 
   /** What `#lookUp` would give, if that needs no wait. Most actors of a scan are such, and a promise would cost more than the rest. */
