@@ -5,6 +5,8 @@ import { type ActorKey, typeOfActor } from '../mesh/ids.ts'
 import { livingIn, sizeOf } from '../mesh/registry/shard-table.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { Residents } from '../node/kernel/host/residents.ts'
+import { CompactionWriter } from '../node/kernel/storage/compaction/compaction-writer.ts'
 import { pendingKeys } from '../node/ops/observe/key-warnings.ts'
 import { sleep } from '../node/ports/timing.ts'
 import { RuntimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
@@ -227,6 +229,35 @@ describe('a type that has actors', () => {
     }
     await inForce(':')
     expect(await mesh.await(call('Account', 't0:ada', 'get'))).toBe(1)
+  })
+
+  test('wakes no actor for the copy at a host that has begun to close, which would report its change as lost', async () => {
+    const { mesh, each, deploy, wait } = await stage({ idleMs: 100 })
+    await each(NAMES, 'add', 1)
+    await wait(1000)
+    const copy = vi.spyOn(CompactionWriter.prototype, 'copy')
+    await deploy({ ...KEY, idleMs: 100 })
+    copy.mockClear()
+    await mesh.untilTrue(() => copy.mock.calls.length > 0)
+    const runtimes = Array.from(mesh.nodes.values(), ({ runtime }) => runtime)
+    for (const runtime of runtimes) void runtime.finish('closing')
+    await wait(0)
+    const woken = vi.spyOn(Residents.prototype, 'activationOf')
+    onTestFinished(() => void vi.restoreAllMocks())
+    await wait(1000)
+    expect(woken).not.toHaveBeenCalled()
+  })
+
+  test('gives its change up if its class is removed, so that its tombstones can go', async () => {
+    const { mesh, each, known, deploy } = await stage({})
+    await each(NAMES, 'add', 1)
+    await deploy(KEY)
+    await mesh.untilTrue(() => known().rekeying !== undefined)
+    mesh.release({ Team: classesWith(KEY).Team })
+    for (const name of 'abc') mesh.crash(name)
+    await mesh.restart(...'abc')
+    await mesh.untilTrue(() => known().rekeying === undefined)
+    expect(known().keySeparator).toBeUndefined()
   })
 
   test('is counted by a backup that comes before its owners have counted it', async () => {

@@ -6,7 +6,7 @@
 //     pause     Nothing older is listed. All shards are drained, are handed over, and get no owner. Calls wait.
 //     switch    No shard has an owner. The key is in force, and the shards begin one common epoch above all former ones.
 //     resume    The pause takes too long, or its reason is gone. The shards get owners again, and are unchanged.
-//     cancel    The classes have the old key again.
+//     cancel    The classes have the old key again, or are gone.
 //
 // The union of the segments still gives each name its newest record: its epochs rise, whatever its shard is, and a lookup takes
 // the highest. The danger is a name that has ended. Suppose that shard 1 has dropped the tombstone of Ada, after it has left
@@ -25,7 +25,7 @@
 import { capabilityAt, type KnownType, versionAt } from '../capabilities.ts'
 import { type ActorKey, shardKey, typeOfActor } from '../ids.ts'
 import { sameClass } from './class.ts'
-import { liveHostsOf, shardsOfType } from './migrations.ts'
+import { liveHostsOf, possibleHostsOf, shardsOfType } from './migrations.ts'
 import { livingIn, MAX_NOTICES, neededVersion } from './shard-table.ts'
 import type { RegistryTable } from './state.ts'
 import type { CommandOf, CommandResult, JournalEntry, RegistryState, Segment, ShardEntry } from './types.ts'
@@ -95,7 +95,7 @@ export function dueStep(state: RegistryState, type: string): RekeyStep | undefin
   if (state.version < KEYS_SINCE || known === undefined) return undefined
   const { rekeying } = known
   const wanted = wantedSeparator(state, type)
-  if (wanted === known.keySeparator) return rekeying && 'cancel'
+  if (wanted === known.keySeparator || possibleHostsOf(state, type).length === 0) return rekeying && 'cancel'
   // A downgrade goes shard by shard, and the switch would mix their versions.
   if (wanted === null || known.downgradeTo !== undefined) return rekeying?.isPaused && 'resume'
   if (hasOlderHost(state, type)) return rekeying?.isPaused && 'resume' // [switch-needs-able-hosts]

@@ -36,6 +36,7 @@ export class CompactionWriter {
   readonly forgetting: Forgetting
   readonly #init: CompactionParts
   readonly #copied: (name: StoredName) => void
+  #isStopped = false
 
   constructor(init: CompactionParts, copied: (name: StoredName) => void) {
     this.#copied = copied
@@ -60,6 +61,11 @@ export class CompactionWriter {
     }
     await within(clock, Promise.all(copies), PATIENCE_MS, undefined)
     return new Set(open) // A copy, because late results still change `open`.
+  }
+
+  /** A closing host waits only for the actors that are awake by now. A later copy would look like a change that it has lost. */
+  stop(): void {
+    this.#isStopped = true
   }
 
   /** Whether the name's last record in `journal` must be kept [tombstone-outlives-records]. Throws SegmentUnreachable. */
@@ -97,6 +103,7 @@ export class CompactionWriter {
 
   async #write(resident: StoredName, mustGo: (fragment: ChainFragment) => boolean): Promise<void> {
     if (resident.shard.status.kind !== 'running') throw new Error(`${resident.key} is leaving`)
+    if (this.#isStopped) throw new Error('its host is closing')
     const activation = this.#init.residents.activationOf(resident)
     const wasLoaded = activation.log.now !== undefined
     const isRewriting = activation.log.now?.isRewriting

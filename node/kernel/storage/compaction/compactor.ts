@@ -216,6 +216,7 @@ export class Compactor {
 
   stop(): void {
     this.#stopped = true
+    this.#compactionWriter.stop()
     this.#later.stop()
     this.#expiry.stop()
     this.#deletions.stop()
