@@ -160,7 +160,7 @@ const kv: Scene = {
     const get = async (item: Item) => assert.deepEqual((await kv.get(keyOf(item)))?.value, item)
     await repeat('get', CALLS, () => get(inputs.pick(items)), READ)
     const keys = async (key: string) => assert.deepEqual(await kv.keys(key), [key])
-    await repeat('the keys of a prefix with one', 20, () => keys(keyOf(inputs.pick(items))), READ)
+    await repeat('the keys of a prefix with one', 2 * CALLS, () => keys(keyOf(inputs.pick(items))), READ)
     await time('all keys, for each', size, async () => assert.equal((await kv.keys()).length, size))
     const changes = kv.watch({ prefix: 'watched/' })[Symbol.asyncIterator]()
     const putWatched = async (key: string) => {

@@ -82,7 +82,8 @@ class Library extends Actor {
   }
 }
 
-const CALLS = 20
+/** With fewer, one major collection doubles a row. */
+const CALLS = 40
 const IN_A_WRITE: readonly ScanName[] = ['filter', 'for…of', 'values of a Map', 'a Date in each item']
 
 const scene: Scene = {
