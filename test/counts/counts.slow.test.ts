@@ -12,7 +12,7 @@ const EXPECTED: Readonly<Record<string, RequestCounts>> = {
   change: { activations: 1, messages: 5.8, allocatedKiB: 266 },
   page: { activations: 0, messages: 6.8, allocatedKiB: 352 },
   transaction: { activations: 2, messages: 16.8, allocatedKiB: 707 },
-  scan: { activations: 0, messages: 13, allocatedKiB: 5720 },
+  scan: { activations: 0, messages: 21, allocatedKiB: 2370 },
 }
 
 /** Any change of the protocol gives the shards other owners, and so a few more or fewer calls have to travel. */
