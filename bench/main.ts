@@ -13,7 +13,7 @@
 // --stored-mb <n> (10000)  the data of `gigabytes` and `archive`, which need four times as much free disk
 // --weights-mb <n,n> (8,48,512) the sizes of `checkpoints`
 // --scenes <pattern>, --seed <n> (1)      the scenes of `growth` whose names match; their inputs
-// --beside <checkout>      `start`, `cores`, `growth`, `live` and `stack` also measure another checkout, which must be built
+// --beside <checkout>      `start`, `cores`, `day`, `growth`, `live` and `stack` also measure another checkout, which must be built
 //
 // The options of `day`:
 // --size <n> (100000), --rate <n> (300)   records; calls a second

@@ -2,6 +2,7 @@
 // one after the other, once each.
 
 import { writeFileSync } from 'node:fs'
+import { besideRows } from '../day/beside.ts'
 import { etcdSystem } from '../day/etcd.ts'
 import { archivedMeshSystem, meshSystem } from '../day/mesh.ts'
 import { type DayPlan, type Phase, runPhases } from '../day/phases.ts'
@@ -51,7 +52,10 @@ export const day = (options: DayOptions): Case => ({
       }
       if (phases.length > 0) notes.push(note(`\n${phaseTable(name, phases)}\n`))
     }
-    const rows = [...ratios(days), note(loadOf(options)), ...notes, ...writePlot(days, options)]
+    const ours = ratios(days)
+    if (bench.beside !== undefined && !hasFailed)
+      notes.push(...(await besideRows(bench, bench.beside, options, ours)))
+    const rows = [...ours, note(loadOf(options)), ...notes, ...writePlot(days, options)]
     if (hasFailed) throw new Error(`not every system got through the day\n\n${tables(rows)}`)
     return rows
   },
