@@ -187,6 +187,7 @@ export const GRANTS = {
     traffic: HOSTS,
     save: HOSTS,
     recovery: HOSTS,
+    preload: HOSTS,
   },
 
   /** By service. Checked in node/kernel/call/exchange.ts, and in the modules of watches and connections. */

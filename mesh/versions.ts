@@ -33,6 +33,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     'errors for the writes of a method whose trail is too large',
     'fewer requests of an idle mesh to its bucket',
     'reading all states of a type by its shards',
+    'hand-overs for which the next owner prepares',
   ],
 }
 

@@ -49,6 +49,7 @@ import { Shapes } from './execute/shapes.ts'
 import { type Hosting, makeHosting } from './host/hosting.ts'
 import type { KernelParts } from './host/kernel-parts.ts'
 import { MEMBER } from './messages/member-requests.ts'
+import { PRELOAD } from './messages/preload-request.ts'
 import { type Module, NOT_PROVIDED, type ProvidedApi } from './module.ts'
 import { Inventories } from './storage/inventory/inventories.ts'
 import { BlockCache } from './storage/read/block-cache.ts'
@@ -169,6 +170,7 @@ export class Kernel {
       send: (to, frame) => exchange.notify(to, frame),
     })
     mesh.answer(MEMBER, (name) => this.host.member(name))
+    mesh.answer(PRELOAD, (shards) => this.host.preload(shards).then(() => true))
     const services: CallServices = {
       mesh,
       clock,

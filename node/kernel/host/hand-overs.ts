@@ -6,26 +6,27 @@
 //   at the next owner. A move that only spreads workers waits for their calls instead.
 // - [no-wait-for-ownerless] A shard does not wait for a call that needs an actor which no peer can run. When the last host
 //   leaves, its idle shards go first, and to nobody. A call to one of them would hold up the leave until its deadline.
-// - [few-shards-at-a-time] Shards with many awake actors take turns, and serve until theirs has come. By then, the replicas
-//   have inventoried the open journal, so the next owner finds each actor at once.
+// - [few-shards-at-a-time] Shards with calls or many awake actors take turns, and serve until theirs has come. By then, the next
+//   owner is ready for them (successors.ts).
+// - [slow-successor-gets-time] The pause after a turn is as long as its preload has taken. A process that has just started takes several
+//   times as long for each call, and new shards would only lengthen its queue.
+// - [head-moves-first] A leaving head keeps its busy shards until another peer is head. Otherwise their callers wait for the election.
 
 import { type ActorKey, isHashed, type LogKey } from '../../../mesh/ids.ts'
 import { invariant } from '../../../mesh/invariant.ts'
-import { sameClass } from '../../../mesh/registry/class.ts'
 import { awaitsOlderClass, downgradeTarget } from '../../../mesh/registry/migrations.ts'
 import { awaitsSwitch, isPausedForKey } from '../../../mesh/registry/rekeying.ts'
 import type { ShardEntry, ShardEpoch } from '../../../mesh/registry/types.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
-import { Backoff, Signal, sleep, within } from '../../ports/timing.ts'
+import { Backoff, pollUntil, Signal, sleep, within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
 import type { PendingCall } from '../activation/calls/call.ts'
 import { awaitsMove } from '../activation/calls/stages.ts'
 import type { Departure } from '../activation/life/activation.ts'
 import { Drain, LONG_CALL_MS, MethodTimes, tenureKey, WORK_SHARE } from '../activation/shared/drain.ts'
-import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
-import { DUE } from '../storage/inventory/journal-requests.ts'
 import { KEY_PATIENCE_MS, KeyBarrier } from './key-barrier.ts'
 import type { HostParts } from './residents.ts'
+import { Successors } from './successors.ts'
 
 /** A peer that stays waits at least this long for the work in a moving shard, however short its `leaveTimeoutMs` is. */
 const LEAST_PATIENCE_MS = 10_000
@@ -34,6 +35,8 @@ const LAST_CALLS_MS = 1000
 /** The pause after a hand-over has failed, usually because the head did not answer. */
 const RETRY_MS = 1000
 const LOOK_MS = 20
+/** The shards of a turn stop together, and share a command. Their callers wait meanwhile. */
+const GATHER_MS = 2
 /** The size of a full turn. Ending this many actors takes some tens of milliseconds. */
 const ACTORS_AT_A_TIME = 500
 /**
@@ -42,14 +45,15 @@ const ACTORS_AT_A_TIME = 500
  */
 const FIRST_ACTORS = 48
 const GROWTH = 0.25
+/** A shard with calls counts as at least this many actors. If it has only just arrived, most of those that are called sleep. */
+const BUSY_SHARD_ACTORS = 32
 const WARM_UP_MS = 100
 /** A turn ends after this long. A shard that takes longer is waiting for something else, and must not hold up the others. */
 const TURN_MS = 250
+/** A leaving head is replaced within this time, unless no other peer may lead. */
+const ELECTION_MS = 500
 /** In a leave, all turns begin within this time, however long the peer may stay. The rest of its time is for running calls. */
 const ALL_TURNS_MS = 4000
-/** A journal with fewer blocks is inventoried within a round trip, so its replicas need no notice. */
-const FEW_BLOCKS = 64
-const INVENTORY_MS = 3000
 
 interface HandedOver extends ShardEpoch {
   readonly length: number
@@ -69,8 +73,10 @@ export class HandOvers {
   readonly #batches: Batches<LogKey, HandedOver>
   /** One round trip to the head, shared by all moving shards. */
   #headRoundTrip: Promise<unknown> | undefined
-  /** By open journal: the requests that make its replicas inventory it, while they are under way. */
-  readonly #inventorying = new Map<LogKey, Promise<unknown>>()
+  #headMove: Promise<unknown> | undefined
+  readonly #successors: Successors
+  /** How long the last turn has taken, with its pause. */
+  #lastTurnMs = 0
   /** The number of awake actors in the shards that have their turn. */
   #actorsInTurn = 0
   /** The number of actors whose turn is over, since the last time when no shard was moving. */
@@ -86,7 +92,8 @@ export class HandOvers {
     this.#turnEnded = new Signal(init.clock)
     this.#init = init
     this.#barrier = new KeyBarrier(init)
-    this.#batches = new Batches(init.clock, (journal, items) => this.#report(journal, items))
+    this.#batches = new Batches(init.clock, (journal, items) => this.#report(journal, items), GATHER_MS)
+    this.#successors = new Successors(init)
   }
 
   /** Hands the shard over, and retries until it is gone. Does nothing if that is already under way for the shard's epoch. */
@@ -122,71 +129,66 @@ export class HandOvers {
   stop(): void {
     this.#batches.stop()
     this.#barrier.stop()
+    this.#successors.stop()
   }
 
   /** Waits for the shard's turn, so that the next owner is not flooded with starts [few-shards-at-a-time]. */
   async #handOverInTurn(shard: ShardEntry): Promise<void> {
     const { residents, clock } = this.#init
-    await this.#prepareReplicas(shard)
+    const isBusy = this.#successors.busyIn(shard).length > 0 && this.#successors.of(shard) !== undefined
+    await this.#successors.inventory(shard, this.#leftMs / 2)
+    if (isBusy) await this.#headHasMoved()
     // The shard serves until the head answers. Over a link that works in one direction only, it would stop and get no new owner.
     await this.#headAnswers()
-    const size = residents.awakeIn(shard).length
+    const size = Math.max(residents.awakeIn(shard).length, isBusy ? BUSY_SHARD_ACTORS : 0)
     while (!this.#isPaused(shard.key) && this.#actorsInTurn > 0 && this.#actorsInTurn + size > this.#turnSize)
       await this.#turnEnded.wait(TURN_MS)
     this.#actorsInTurn += size
+    const began = clock.now()
+    await this.#successors.preload(shard, this.#spareMs / 2)
+    const restMs = Math.min(TURN_MS, Math.max(WARM_UP_MS, clock.now() - began))
     const handedOver = this.#drainAndHandOver(shard)
     await within(clock, handedOver, TURN_MS, undefined).catch(() => {})
     // If the head is what takes so long, the next shards would only stop and wait for the head, too.
     if (this.#isPending(shard)) await Promise.race([handedOver, this.#headAnswers()]).catch(() => {})
-    if (this.#turnSize < ACTORS_AT_A_TIME) await sleep(clock, WARM_UP_MS)
+    if (this.#turnSize < ACTORS_AT_A_TIME) await sleep(clock, restMs) // [slow-successor-gets-time]
+    this.#lastTurnMs = clock.now() - began
     this.#actorsInTurn -= size
     this.#actorsMoved += size
     this.#turnEnded.raise()
     await handedOver
   }
 
-  /** The number of actors in a turn. It is raised if the remaining turns would not fit before the deadline. */
+  /** [head-moves-first] */
+  #headHasMoved(): Promise<unknown> {
+    const { mesh, clock } = this.#init
+    const hasMoved = (): boolean => mesh.head() !== mesh.self
+    const isStaying = (): boolean => !mesh.registry?.peers.get(mesh.self)?.leaving
+    const patienceMs = Math.min(ELECTION_MS, this.#spareMs / 4)
+    this.#headMove ??= pollUntil(clock, hasMoved, patienceMs, isStaying).finally(() => {
+      this.#headMove = undefined
+    })
+    return this.#headMove
+  }
+
+  /** The number of actors in a turn. It is raised if the remaining turns would not fit into the time that is left. */
   get #turnSize(): number {
-    const pacedMs = this.#movingSince + ALL_TURNS_MS - this.#init.clock.now()
-    const leftMs =
-      this.#deadline === undefined ? this.#leftMs : Math.min(this.#leftMs - this.#longestMs, pacedMs)
-    const turnsLeft = leftMs / (2 * TURN_MS)
+    const beforeDeadline = (this.#leftMs - this.#longestMs) / (2 * TURN_MS)
+    const turnMs = Math.max(2 * WARM_UP_MS, Math.min(2 * TURN_MS, this.#lastTurnMs))
+    const turnsLeft = Math.min(beforeDeadline, this.#spareMs / turnMs)
     if (turnsLeft <= 1) return Number.POSITIVE_INFINITY
     const wanted = Math.min(ACTORS_AT_A_TIME, FIRST_ACTORS + GROWTH * this.#actorsMoved)
     return Math.max(wanted, this.#init.residents.awake.size / turnsLeft)
   }
 
-  get #leftMs(): number {
-    return (this.#deadline ?? Number.POSITIVE_INFINITY) - this.#init.clock.now()
+  /** The time until the last turn of a leave has to begin. */
+  get #spareMs(): number {
+    if (this.#deadline === undefined) return Number.POSITIVE_INFINITY
+    return Math.min(this.#leftMs - this.#longestMs, this.#movingSince + ALL_TURNS_MS - this.#init.clock.now())
   }
 
-  /** Makes the replicas inventory the open journal, by asking for due times, which need all headers. Ignores the answers. */
-  #prepareReplicas({ options }: ShardEntry): Promise<unknown> | undefined {
-    const { mesh, boot, journals } = this.#init
-    const open = registryOf(mesh)
-      .journals.recent()
-      .findLast(
-        (each) => each.boot === boot && each.status.kind === 'open' && sameClass(each.class, options.class),
-      )
-    const length = (open && journals.acknowledged(open.key)) ?? 0
-    const timeoutMs = Math.min(INVENTORY_MS, this.#leftMs / 2)
-    if (open === undefined || length < FEW_BLOCKS || timeoutMs <= 0) return undefined
-    const { key: journal, ordinal, replicas } = open
-    const others = mesh
-      .members()
-      .filter(
-        ({ peer, liveness }) =>
-          peer !== mesh.self && liveness === 'alive' && replicas.some((each) => each.peer === peer),
-      )
-    const inventorying =
-      this.#inventorying.get(journal) ??
-      Promise.allSettled(
-        others.map(({ peer }) =>
-          mesh.ask(peer, DUE, { journal, ordinal, length, after: FIRST_DUE, limit: 1 }, timeoutMs),
-        ),
-      ).finally(() => this.#inventorying.delete(journal))
-    this.#inventorying.set(journal, inventorying)
-    return inventorying
+  get #leftMs(): number {
+    return (this.#deadline ?? Number.POSITIVE_INFINITY) - this.#init.clock.now()
   }
 
   async #drainAndHandOver(shard: ShardEntry): Promise<void> {

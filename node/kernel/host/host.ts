@@ -45,6 +45,7 @@ import type {
 } from '../messages/frames.ts'
 import { errorAnswer, MOVED, refusal } from '../messages/frames.ts'
 import type { ShardMember, ShardMemberRequest } from '../messages/member-requests.ts'
+import type { ComingShard } from '../messages/preload-request.ts'
 import { CompactionWriter } from '../storage/compaction/compaction-writer.ts'
 import { Compactor } from '../storage/compaction/compactor.ts'
 import { Uses } from '../storage/compaction/uses.ts'
@@ -65,6 +66,7 @@ import { Revisits } from './revisits.ts'
 import { SeenCalls } from './seen-calls.ts'
 import { ShardChecks } from './shard-checks.ts'
 import { StandIns } from './stand-ins.ts'
+import { preload } from './successors.ts'
 import { WakeQueue } from './wake-queue.ts'
 import { Waker } from './waker.ts'
 
@@ -337,6 +339,11 @@ export class Host {
     const shards = [...this.residents.running()]
     if (shards.length === 0 || shards.some(({ key }) => mesh.ownerWith(key, stays) === undefined)) return
     mesh.command({ kind: 'leaving', peer: mesh.self, boot }).catch(() => {}) // The hand-over announces the leave again.
+  }
+
+  /** Another host is about to hand these shards over, probably to this one. */
+  preload(shards: readonly ComingShard[]): Promise<void> {
+    return preload(this.#init, shards)
   }
 
   /** Migrates the actor's stored state to the version of its class here. Rejects if the shard is not here, or moves meanwhile. */

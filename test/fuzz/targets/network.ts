@@ -19,6 +19,7 @@ import { CULPRIT } from '../../../node/kernel/activation/poison/culprits.ts'
 import { difference } from '../../../node/kernel/draft/diff.ts'
 import { MEMBER } from '../../../node/kernel/messages/member-requests.ts'
 import { pack, readBody } from '../../../node/kernel/messages/packed.ts'
+import { PRELOAD } from '../../../node/kernel/messages/preload-request.ts'
 import { fromFrame, toFrame } from '../../../node/kernel/messages/remote-error.ts'
 import { IS_RUNNING, step, vote } from '../../../node/kernel/messages/transaction-frames.ts'
 import {
@@ -300,6 +301,7 @@ const journalReaders = [
   DUE,
   SUMMARY,
   MEMBER,
+  PRELOAD,
   CULPRIT,
   IS_RUNNING,
   { body: step, answer: vote },

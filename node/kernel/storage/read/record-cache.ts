@@ -23,7 +23,7 @@ import { lastBlockOf } from '../inventory/cold-segment-inventory.ts'
 import { Lru } from './lru.ts'
 
 /** An actor with more bytes of records is not cached, because it is worth a read of its own. */
-const MOST_BYTES = 16 * 1024
+export const MOST_CACHED_BYTES = 16 * 1024
 /** An actor with a longer chain is probably awake anyway. It returns to the cache with its next snapshot. */
 const MOST_RECORDS = 12
 /** The bytes that the objects around the cached data take. */
@@ -91,7 +91,7 @@ export class RecordCache {
 
   /** Whether another actor, or its state, would push out none. */
   get hasRoom(): boolean {
-    return this.#lru.weight + 2 * (MOST_BYTES + OVERHEAD_BYTES) <= this.#maxBytes
+    return this.#lru.weight + 2 * (MOST_CACHED_BYTES + OVERHEAD_BYTES) <= this.#maxBytes
   }
 
   /** The blocks of the chain that ends with `last`. They are new views, because a decoded header lives as long as its block. */
@@ -128,7 +128,9 @@ export class RecordCache {
   ): void {
     if (read.length > MOST_RECORDS) return
     const own = read.map((block) => ({ block, entries: headerOf(block).get(actor) ?? [] }))
-    if (own.flatMap(({ entries }) => entries).reduce((sum, { length }) => sum + length, 0) > MOST_BYTES)
+    if (
+      own.flatMap(({ entries }) => entries).reduce((sum, { length }) => sum + length, 0) > MOST_CACHED_BYTES
+    )
       return
     const small = own.flatMap(({ block, entries }) => (entries.length > 0 ? blockOf(block, entries) : []))
     this.#set(actor, { journal, block: lastBlockOf({ blocks }), incarnation, epoch, sequence }, small)
@@ -139,7 +141,8 @@ export class RecordCache {
     for (const part of parts) {
       const { actor, incarnation, epoch, sequence, bytes } = part
       const before = blocksBefore(part, journal, this.#actors.get(actor))
-      const fits = before && before.length < MOST_RECORDS && bytesOf(before) + bytes.length <= MOST_BYTES
+      const fits =
+        before && before.length < MOST_RECORDS && bytesOf(before) + bytes.length <= MOST_CACHED_BYTES
       const blocks = fits && part.parts === 1 ? [...before, encodeBlock([part])] : undefined
       if (blocks) this.#set(actor, { journal, block, incarnation, epoch, sequence }, blocks)
       else this.#delete(actor)
