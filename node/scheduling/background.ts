@@ -102,6 +102,11 @@ export class Background {
     return Math.min(1, Math.max(least, SHARE + ((compaction + inventory) / this.#mostBacklog) ** 2))
   }
 
+  /** Whether there are calls to rest for. */
+  get hasCalls(): boolean {
+    return this.#clock.now() - this.#calledAt < IDLE_MS
+  }
+
   /** A call has arrived. */
   called(): void {
     this.#calledAt = this.#clock.now()

@@ -45,6 +45,7 @@ import { estimateLiveBytes } from './live-bytes.ts'
 import { NAMES_AT_A_TIME, pagesOfNames } from './names.ts'
 import type { CompactionParts } from './parts.ts'
 import { isUncounted, recount } from './recount.ts'
+import { RollOutRest } from './roll-out-rest.ts'
 import { type JournalListing, type JournalUse, segmentsIn, type Uses, useOf } from './uses.ts'
 
 /** Limits a batch of names by the size of their states in memory. States on disk are bounded by the size of their journal. */
@@ -105,6 +106,7 @@ export class Compactor {
   readonly #init: CompactionParts
   readonly #compactionWriter: CompactionWriter
   readonly #uses: Uses
+  readonly #rest: RollOutRest
   /** Journals that are being worked on, or wait for a retry. */
   readonly #busy = new Set<LogKey>()
   /** By open journal: the {@link JournalListing.arrivals} up to which shards leave their records in it [move-rewrites-nothing]. */
@@ -132,6 +134,7 @@ export class Compactor {
     this.#uses = uses
     this.#init = init
     this.#compactionWriter = compactionWriter
+    this.#rest = new RollOutRest(init.mesh, init.clock)
     this.#later = new Debounce(init.clock, WEIGH_MS, () => this.look())
     this.#expiry = new Debounce(init.clock, EXPIRY_LOOK_MS, () => this.look())
     this.#sweep = new Debounce(init.clock, WEIGH_MS, () => this.#searchAll())
@@ -178,6 +181,7 @@ export class Compactor {
   look(): void {
     if (this.#stopped) return
     if (!this.#isRecounting) void this.#recount()
+    this.#rest.look()
     const listings = this.#uses.listings()
     for (const known of [this.#coldSegments, this.#backoffs, this.#staying, this.#sizes])
       for (const key of known.keys()) if (!listings.has(key)) known.delete(key)
@@ -293,6 +297,9 @@ export class Compactor {
 
     const fresh = coldSegments.find(({ listing }) => listing.unsurveyed > 0)
     if (fresh) return void this.#work(fresh, (use) => this.#survey(use))
+    const isAwaited = (): boolean =>
+      coldSegments.some((each) => this.#mustCompact(each)) || this.#leaving(coldSegments) !== undefined
+    if (this.#rest.isOn && !isAwaited()) return this.#later.ask() // [compaction-rests-in-roll-out]
     const isDue = (each: ListedJournal): boolean =>
       this.#mustCompact(each) || (isFull && sparse.includes(each))
     // Compact the oldest first, because the tombstones in newer segments can go once the older records are gone.
