@@ -198,11 +198,13 @@ test('[link-ends-forwarding]: forwarding ends once the link works, however many 
 
 test('a lost call is repeated after three seconds, whatever wakes it meanwhile', async () => {
   const at = await meshOf(5)
-  const { caller } = await placed(at)
+  const { caller, host } = await placed(at)
   const { network, clock } = at.mesh
   network.chaos = (_from, _to, what) => (what === 'frame' ? { lost: true } : undefined)
   clock.set(2000, () => {
-    network.chaos = undefined
+    // An answer that came by way of another peer would repeat all calls at once.
+    network.chaos = (from, to, what) =>
+      what === 'frame' && from === caller && to !== host ? { lost: true } : undefined
   })
   void at.send(caller, 'a', 'size') // its repetition wakes the next one, a moment too early
   await clock.run(50)

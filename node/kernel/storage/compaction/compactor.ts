@@ -323,8 +323,8 @@ export class Compactor {
 
   /** The oldest cold segment with actors here whose placement key changes, and only their shards [switch-needs-new-journals]. */
   #leaving(coldSegments: readonly ListedJournal[]): { listed: ListedJournal; use: JournalUse } | undefined {
-    const registry = registryOf(this.#init.mesh)
-    if (!registry.shards.types.values().some(({ rekeying }) => rekeying)) return undefined
+    const { registry } = this.#init.mesh
+    if (!registry?.shards.types.values().some(({ rekeying }) => rekeying)) return undefined
     const running = this.#init.residents.running()
     for (const listed of coldSegments.toSorted((a, b) => a.journal.ordinal - b.journal.ordinal)) {
       const types = typesLeaving(registry, listed.journal)
