@@ -344,7 +344,14 @@ describe('a type that has actors', () => {
     await mesh.untilTrue(() => known().forgotten !== undefined)
     expect(mesh.registry.shards.isListed(journal, 'Account')).toBe(true)
 
+    // The journal is small, and would otherwise be gone before any switch.
+    const copy = vi.spyOn(CompactionWriter.prototype, 'copy').mockRejectedValue(new Error('as planned'))
+    onTestFinished(() => copy.mockRestore())
     await deploy({ ...KEY, idleMs: 100 })
+    await wait(10_000)
+    expect((await listed()).map(({ key }) => key)).not.toContain('Account/t0:ada')
+    expect(known().keySeparator).toBeUndefined()
+    copy.mockRestore()
     await inForce(':')
     expect((await listed()).map(({ key }) => key)).not.toContain('Account/t0:ada')
     expect(await each(['t0:ada', 't0:bob'], 'get')).toEqual([0, 1])
