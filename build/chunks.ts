@@ -46,23 +46,12 @@ const versionCheckFirst: Plugin = {
     isEntry && !FOR_BROWSERS.includes(name) ? `import '${VERSION_CHECK}';` : '',
 }
 
-/** V8 keeps the text of each file, and takes two bytes for every character of a file that has a single wide one. */
-const narrowCharacters: Plugin = {
-  name: 'narrow-characters',
-  // The option `charset` would leave those in comments.
-  generateBundle(_, files) {
-    const escaped = (wide: string): string => `\\u${wide.charCodeAt(0).toString(16).padStart(4, '0')}`
-    for (const file of Object.values(files))
-      if (file.type === 'chunk') file.code = file.code.replace(/[\u0100-\uffff]/g, escaped)
-  },
-}
-
 export async function writeChunks(root: string, dist: string): Promise<void> {
   await build({
     ...BUILD_OPTIONS,
     cwd: root,
     input: Object.fromEntries(Object.values(ENTRIES).map((source) => [entryName(source), `./${source}`])),
-    plugins: [versionCheckFirst, narrowCharacters],
+    plugins: [versionCheckFirst],
     output: {
       ...AS_WRITTEN,
       dir: dist,
