@@ -19,6 +19,7 @@ import { admitRawClient, serveRawClient } from './raw-client.ts'
 import { answer, type HttpReply, problemReply, type ReadBody } from './requests.ts'
 import type { Seat } from './seats.ts'
 import { GatewayVisit } from './visit.ts'
+import { loadWs } from './ws-library.ts'
 
 /** Time for a client to read a refusal while it still sends. A connection that is cut at once loses the answer. */
 const LINGER_MS = 1000
@@ -29,12 +30,9 @@ const LINGER_BYTES = 2 * 2 ** 20
 /** One listener for all gateways of a server. Node.js emits `upgrade` only if there is one. */
 const wantUpgrades = (): void => {}
 
-/** Loaded for the first WebSocket. */
-let ws: typeof import('ws') | undefined
-
 /** A raw client has no `protocol`, and gets the first subprotocol that it offers, because a browser gives up without one. */
 async function socketServerOf(guard: GatewayGuard, protocol: string | undefined): Promise<WebSocketServer> {
-  ws ??= await import('ws')
+  const ws = await loadWs()
   const { maxMessageBytes } = guard.settings.limits
   return new ws.WebSocketServer({
     ...{ closeTimeout: MAX_TIMER_MS }, // PacedSocket knows whether a client still reads. @types/ws lacks this option.

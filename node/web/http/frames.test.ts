@@ -8,7 +8,7 @@ test('[shared-frame-counts-once] a frame counts for the first user who has not r
   const accounts = new Accounts({}, settings)
   const budgets = ['ada', 'bob', 'eve'].map((user) => accounts.admit(user))
   const areFull = () => budgets.map(({ holdings }) => holdings.refusalOf('request') !== undefined)
-  const frame = SharedFrame.ofPayload(Buffer.alloc(2000))
+  const frame = SharedFrame.ofMessage('x'.repeat(2000), true)
   const [ada, bob, eve] = budgets.map((budget) => frame.hold(budget))
   bob!()
   expect(areFull()).toEqual([true, false, false])

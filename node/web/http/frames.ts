@@ -8,25 +8,7 @@ import { type Budget, BYTES_OF } from './budget.ts'
 import type { SetHeldBytes } from './holdings.ts'
 import { piecesOf } from './protocol.ts'
 import { eventOf } from './stream-socket.ts'
-
-const OPCODES = { continuation: 0, text: 1, binary: 2 } as const
-const FINAL = 0x80
-
-/**
- * An unmasked frame of RFC 6455, section 5.2. `ws` would make the header anew for each socket, and write it apart from the payload.
- * Without compression it queues nothing, so its pings and its close keep their places among these frames.
- */
-function webSocketFrame(payload: Uint8Array, kind: keyof typeof OPCODES, isFinal: boolean): Uint8Array {
-  const { length } = payload
-  const headerBytes = length < 126 ? 2 : length < 2 ** 16 ? 4 : 10
-  const frame = Buffer.allocUnsafe(headerBytes + length)
-  frame[0] = OPCODES[kind] | (isFinal ? FINAL : 0)
-  frame[1] = headerBytes === 2 ? length : headerBytes === 4 ? 126 : 127
-  if (headerBytes === 4) frame.writeUInt16BE(length, 2)
-  if (headerBytes === 10) frame.writeBigUInt64BE(BigInt(length), 2)
-  frame.set(payload, headerBytes)
-  return frame
-}
+import { webSocketFrame } from './ws-library.ts'
 
 export class SharedFrame {
   /** Each is one write to a socket. A mark can stand only between two of them. */
