@@ -1,9 +1,10 @@
 // The app of the rolling tests, for the release that this process runs.
 
 import { strict as assert } from 'node:assert'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
-import type { MeshNode, Workflow } from '../../../node/index.ts'
-import { http, library } from './library.ts'
+import type { Connection, MeshNode, Workflow } from '../../../node/index.ts'
+import { http, isPresent, library } from './library.ts'
 
 const { Actor } = library
 
@@ -72,7 +73,36 @@ class Box extends Actor<{ value: unknown; rings: number }> {
   }
 }
 
-export const actors = { List, Job, Ledger, Box }
+class Arena extends Actor<{ inputs: Record<string, number[]> }, { user: string; receives: number }> {
+  static readonly options = { methods: { _tick: { everyMs: 50, ...(isPresent && { pacesMessages: true }) } } }
+  override state = { inputs: {} as Record<string, number[]> }
+  protected override onConnect({ user }: Connection<{ user: string }>): void {
+    this.state.inputs[user] = []
+  }
+  protected override onMessage({ user }: Connection<{ user: string }>, input: number): void {
+    this.state.inputs[user]!.push(input)
+  }
+  _tick(): void {
+    this.connections.broadcast(this.state.inputs)
+  }
+}
+
+/** Sends the numbers below `count`. Resolves with the user's inputs, once a tick has broadcast the last. */
+export async function play(node: MeshNode, arena: string, user: string, count: number): Promise<number[]> {
+  const socket = node.actor(Arena, arena).connect({ user })
+  const heard = new Promise<number[]>((resolve) =>
+    socket.subscribe((message) => {
+      const inputs = (message as Arena['state']['inputs'])[user]!
+      if (inputs.includes(count - 1)) resolve(inputs)
+    }),
+  )
+  await socket.opened
+  for (let input = 0; input < count; input++, await sleep(7)) socket.send(input)
+  const closed = socket.ended.then(({ code }) => assert.fail(`${arena} has closed with ${code}`))
+  return Promise.race([heard, closed]).finally(() => socket.close())
+}
+
+export const actors = { List, Job, Ledger, Box, Arena }
 
 export const gateway = http.defineGateway({
   user: () => ({ id: 'page' }),

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import type { MeshNode, NodeOptions } from '../../../node/index.ts'
 import { serve } from '../remote.ts'
-import { actors, exercise, gateway } from './app.ts'
+import { actors, exercise, gateway, play } from './app.ts'
 import { http, library } from './library.ts'
 
 export interface Call {
@@ -81,6 +81,7 @@ const requests = {
   },
   call: (type: string, name: string, method: string) => node.call(type, name, method, []),
   exercise: (name: string) => exercise(node, name),
+  play: (arena: string, user: string, count: number) => play(node, arena, user, count),
   backup: (file: string) => node.admin.backup(file),
   restore: (source: string, dataDir: string) => library.restoreMesh(source, dataDir),
   resume: () => node.admin.resume(),
