@@ -17,10 +17,10 @@
 //
 // The options of `day`:
 // --size <n> (100000), --rate <n> (300)   records; calls a second
-// --seconds <n> (30)       the length of `steady`; the other times change in proportion
+// --seconds <n> (30)       the length of a turn of `steady`; the other times change in proportion
 // --phases <a,b>           of steady, zipf, uniform, deploy, after, kill and backup, in any order, also repeated
-// --systems <a,b>          of mesh, small-mesh, archived-mesh, postgres and etcd
-// --plot <file>            draws the latency through the first deployment, as SVG
+// --systems <a,b>          of mesh, small-mesh, archived-mesh, postgres and etcd; all run at once, and take turns
+// --plot <file>            draws the latency through the first deployment of each system, as SVG
 // --host-flag=<flag>       for the Node.js of the hosts, such as --cpu-prof; can be repeated
 // `stack` shares most of them, with defaults of its own. `live` and `peers-actors` take --host-flag.
 // --phases and --systems apply to `stack` if it is the only case. So does --phases to `live`, which has game and chat.
@@ -138,7 +138,7 @@ async function main(): Promise<void> {
     },
     {
       size: wholeNumber('size', values.size ?? '30000'),
-      seconds: wholeNumber('seconds', values.seconds ?? '8'),
+      seconds: wholeNumber('seconds', values.seconds ?? '3'),
       phases: namesIn('phases', ofStack?.phases, STACK_PHASES),
       systems: namesIn('systems', ofStack?.systems, STACKS),
       hostFlags,

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { statfs } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type MeshSystem, meshSystem } from '../day/mesh.ts'
-import { type DayPlan, type Phase, runPhases } from '../day/phases.ts'
+import { type DayPlan, dayOf, type Phase, runPhases, type Turn } from '../day/phases.ts'
 import { baseBackupSeconds } from '../day/postgres.ts'
 import { phaseTable } from '../day/report.ts'
 import { ready, SERVERS, type System } from '../day/system.ts'
@@ -49,7 +49,7 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
       return { seconds, written: (writtenBytes(mesh.processes()) - before) / SERVERS.length }
     }
 
-    const without = await dayOf(mesh, plan, 'early')
+    const without = await turnsOf(mesh, plan, 'early')
     const digests: unknown[] = []
     const count = Math.round(bytes / DOCUMENT_BYTES / PARTS)
     for (let part = 0; part < PARTS; part++) {
@@ -63,7 +63,7 @@ export const gigabytes = (plan: DayPlan, bytes: number): Case => ({
         metric('new data', name, 'MB/s', (count * DOCUMENT_BYTES) / 1e6 / seconds),
       )
     }
-    const beside = await dayOf(mesh, plan, 'late')
+    const beside = await turnsOf(mesh, plan, 'late')
     report(
       ...COMPARED.map(([phase, figure, name, unit]) => {
         const of = (day: readonly Phase[]): number => day.find((each) => each.name === phase)![figure]
@@ -134,16 +134,16 @@ export async function secondsOf(work: Promise<unknown>): Promise<number> {
 }
 
 /** The deployment comes first, so that the rest is measured on processes that have not written the data. */
-async function dayOf(mesh: MeshSystem, plan: DayPlan, prefix: string): Promise<readonly Phase[]> {
+async function turnsOf(mesh: MeshSystem, plan: DayPlan, prefix: string): Promise<readonly Phase[]> {
   const own: System = {
     ...mesh,
     insert: (name, fields) => mesh.insert(prefix + name, fields),
     read: (name) => mesh.read(prefix + name),
     update: (name, field, text) => mesh.update(prefix + name, field, text),
   }
-  const phases: Phase[] = []
-  for await (const phase of runPhases(own, { ...plan, phases: ['deploy', 'steady', 'kill'] }))
-    phases.push(phase)
+  const alone = new Map([['mesh', dayOf(own, plan)]])
+  const phases: Turn[] = []
+  for await (const [, turn] of runPhases(alone, ['deploy', 'steady', 'kill'], 1)) phases.push(turn)
   if (phases.some(({ wrong, failures }) => wrong + failures.length > 0))
     throw new Error(`calls have failed, or were wrong\n${phaseTable('mesh', phases)}`)
   return phases

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { tables } from '../harness/table.ts'
-import { PHASES, type Phase, runPhases } from './phases.ts'
+import { dayOf, PHASES, runPhases, type Turn } from './phases.ts'
 import { plot } from './plot.ts'
 import { ratios } from './report.ts'
 import type { System } from './system.ts'
@@ -29,10 +29,25 @@ test.each([0, 1, 2])('answers are right only if each change is applied once: %d 
   expect(workload.wrong === 0).toBe(times === 1)
 })
 
+const PLAN = { size: 10, rate: 500, seconds: 0.02 }
+
+test('systems are loaded once and then take turns, and `after` follows its cause at once', async () => {
+  const nothing = async () => {}
+  const servers = { stop: nothing, kill: nothing, start: nothing }
+  const days = new Map([...'ab'].map((name) => [name, dayOf({ ...inMemory(1), servers }, PLAN)]))
+  const turns: string[] = []
+  for await (const [system, { name }] of runPhases(days, ['after', 'deploy', 'after'], 2))
+    turns.push(`${system} ${name}`)
+  expect(turns).toEqual([
+    ...[...'ab'].flatMap((system) => [`${system} load`, `${system} after`]),
+    ...[...'abba'].flatMap((system) => [`${system} deploy`, `${system} after`]),
+  ])
+})
+
 test('a system runs the phases that it can, and a ratio needs its anchor', async () => {
-  const phases: Phase[] = []
-  for await (const phase of runPhases(inMemory(1), { size: 10, rate: 500, seconds: 0.02, phases: PHASES }))
-    phases.push(phase)
+  const alone = new Map([['mesh', dayOf(inMemory(1), PLAN)]])
+  const phases: Turn[] = []
+  for await (const [, turn] of runPhases(alone, PHASES, 1)) phases.push(turn)
   expect(phases.map(({ name }) => name)).toEqual(['load', 'steady', 'zipf', 'uniform'])
   const steady = (p99Ms: number) => [{ ...phases[1]!, p99Ms }]
   expect(

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { request } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Bench, NoteRow } from '../harness/case.ts'
+import type { NoteRow, Tools } from '../harness/case.ts'
 import { ETCD_HOW, etcdCluster } from '../peers/etcd.ts'
 import { type Foreign, skipped } from '../peers/foreign.ts'
 import { FIELDS, healthy, SERVERS, type System } from './system.ts'
@@ -20,7 +20,7 @@ interface Answer {
   readonly prev_kv?: { readonly version: string }
 }
 
-export async function etcdSystem(bench: Bench): Promise<System | NoteRow> {
+export async function etcdSystem(bench: Tools): Promise<System | NoteRow> {
   const cluster = await etcdCluster(bench)
   if (cluster === undefined) return skipped('etcd', ETCD_HOW)
   const members: Foreign[] = []

@@ -26,7 +26,7 @@ const STATEMENTS = {
 /** Undefined if it is not installed. */
 export const postgresVersion = (): string | undefined => versionOf(join(BIN, 'postgres'), ['--version'])
 
-export async function postgresSystem(bench: Bench): Promise<System | NoteRow> {
+export async function postgresSystem(bench: Tools): Promise<System | NoteRow> {
   const version = postgresVersion()
   if (version === undefined) return skipped('PostgreSQL', 'Debian: apt-get install postgresql')
   const { Pool } = await import('pg')

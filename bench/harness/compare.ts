@@ -1,11 +1,11 @@
 // Measures several systems with the same work, in turn, in several rounds. So load from other processes affects all of
-// them, and each ratio comes from two successive measurements. Every round begins with another system, so that none
-// always follows the same one.
+// them, and each ratio comes from two successive measurements.
 
 import type { Bench, CallsRow, Ratio } from './case.ts'
 import { processorUs } from './processor.ts'
 import { type Stalls, worst } from './stalls.ts'
 import { type Measured, type Spread, spread } from './statistics.ts'
+import { inTurns } from './turns.ts'
 
 /** A measured system. */
 export interface Subject {
@@ -37,21 +37,19 @@ export async function compare(
   const measurements = new Map<string, Measured[]>(subjects.map(({ name }) => [name, []]))
   const stalls = new Map<string, Stalls>()
   const processor = new Map<string, number[]>(subjects.map(({ name }) => [name, []]))
-  for (let round = 0; round < rounds; round += 1) {
-    for (const subject of rotated(subjects, round)) {
-      const { name, watched = [], servers = [] } = subject
-      await Promise.all(watched.map((each) => each.stalls()))
-      const [since, usedBefore] = [performance.now(), processorUs([...watched, ...servers])]
-      const result = await subject.measure()
-      const used = processorUs([...watched, ...servers]) - usedBefore
-      measurements.get(name)?.push(result)
-      const calls = result.perSecond * ((performance.now() - since) / 1000)
-      processor.get(name)?.push(result.processorUs ?? used / calls)
-      const seen = await Promise.all(watched.map((each) => each.stalls()))
-      if (watched.length > 0)
-        stalls.set(name, worst([...seen, ...(stalls.get(name) ? [stalls.get(name)!] : [])]))
-      say(`${group}, ${name}, ${round + 1}/${rounds}: ${told(result)}`)
-    }
+  for (const [subject, round] of inTurns(subjects, rounds)) {
+    const { name, watched = [], servers = [] } = subject
+    await Promise.all(watched.map((each) => each.stalls()))
+    const [since, usedBefore] = [performance.now(), processorUs([...watched, ...servers])]
+    const result = await subject.measure()
+    const used = processorUs([...watched, ...servers]) - usedBefore
+    measurements.get(name)?.push(result)
+    const calls = result.perSecond * ((performance.now() - since) / 1000)
+    processor.get(name)?.push(result.processorUs ?? used / calls)
+    const seen = await Promise.all(watched.map((each) => each.stalls()))
+    if (watched.length > 0)
+      stalls.set(name, worst([...seen, ...(stalls.get(name) ? [stalls.get(name)!] : [])]))
+    say(`${group}, ${name}, ${round + 1}/${rounds}: ${told(result)}`)
   }
   const of = (name: string): readonly Measured[] => {
     const found = measurements.get(name)
@@ -108,11 +106,6 @@ function ratioOf(
       : perSecond / Math.min(...beside.map((each) => each.perSecond))
   })
   return { to: others.join(' + '), by, ...spread(rounds) }
-}
-
-const rotated = <T>(items: readonly T[], by: number): readonly T[] => {
-  const at = items.length === 0 ? 0 : by % items.length
-  return [...items.slice(at), ...items.slice(0, at)]
 }
 
 const told = ({ p50Ms, p99Ms, perSecond }: Measured): string =>

@@ -22,6 +22,13 @@ type Output<F> = F extends (...args: never) => infer O ? Awaited<O> : never
 
 export const CHILD = fileURLToPath(new URL('./child.ts', import.meta.url))
 
+const forkJobs = (jobs: URL, flags: readonly string[], main: string): ChildProcess =>
+  fork(main, [jobs.href], {
+    execArgv: [...flags],
+    serialization: 'advanced',
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+  })
+
 export class Worker<Jobs extends object> {
   readonly #child: ChildProcess
   readonly #waiting = new Map<number, PromiseWithResolvers<never>>()
@@ -41,12 +48,17 @@ export class Worker<Jobs extends object> {
     flags: readonly string[] = [],
     main = CHILD,
   ): Promise<Worker<Jobs>> {
-    const child = fork(main, [jobs.href], {
-      execArgv: [...flags],
-      serialization: 'advanced',
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    })
+    const child = forkJobs(jobs, flags, main)
     guardChild(child)
+    return Worker.#loaded(child)
+  }
+
+  /** For jobs that start servers, which a kill would leave behind. When this process exits, the worker ends by itself. */
+  static startUnguarded<Jobs extends object>(jobs: URL): Promise<Worker<Jobs>> {
+    return Worker.#loaded(forkJobs(jobs, [], CHILD))
+  }
+
+  static async #loaded<Jobs extends object>(child: ChildProcess): Promise<Worker<Jobs>> {
     const worker = new Worker<Jobs>(child)
     await worker.#wait(0)
     return worker

@@ -1,7 +1,7 @@
 // etcd: three members on this machine. A put is answered when a majority has synced it to disk.
 
 import { join } from 'node:path'
-import type { Bench } from '../harness/case.ts'
+import type { Bench, Tools } from '../harness/case.ts'
 import type { Subject } from '../harness/compare.ts'
 import type { Load } from '../harness/drive.ts'
 import { Worker } from '../harness/worker.ts'
@@ -35,7 +35,7 @@ interface EtcdCluster {
 const url = (port: number | undefined): string => `http://127.0.0.1:${port}`
 
 /** Undefined if etcd is not installed. */
-export async function etcdCluster(bench: Bench, distance?: Distance): Promise<EtcdCluster | undefined> {
+export async function etcdCluster(bench: Tools, distance?: Distance): Promise<EtcdCluster | undefined> {
   const version = versionOf('etcd', ['--version'])
   if (version === undefined) return undefined
   const directory = bench.directory()

@@ -5,6 +5,7 @@
 // machine is at its limit when that work fills one core, and then uses as many cores as all its work is larger.
 
 import { mainThreadUs, processorUs } from '../harness/processor.ts'
+import { spread } from '../harness/statistics.ts'
 import { aligned, short } from '../harness/table.ts'
 
 export const PROCESSES = 4
@@ -42,14 +43,18 @@ export function measureHolders(machines: readonly MachineProcesses[]): () => Hol
   return () => added([read(), { all: -all, holder: -holder, forMachine: -forMachine }])
 }
 
-type HolderPhase = { readonly name: string; readonly perSecond: number; readonly holders: HolderTimes }
+type HolderTurn = { readonly name: string; readonly perSecond: number; readonly holders: HolderTimes }
 
-export function holderTable(title: string, phases: readonly HolderPhase[]): string {
-  const cells = ({ all, holder, forMachine }: HolderTimes) => [
+function cells(turns: readonly HolderTurn[]): readonly string[] {
+  const { all, holder, forMachine } = added(turns.map(({ holders }) => holders))
+  return [
     short((100 * holder) / all),
     short((100 * forMachine) / all),
     forMachine > 0 ? short(all / forMachine) : 'none',
   ]
+}
+
+export function holderTable(title: string, all: readonly HolderTurn[]): string {
   return aligned([
     [
       title,
@@ -58,7 +63,14 @@ export function holderTable(title: string, phases: readonly HolderPhase[]): stri
       'its main thread for the machine, %',
       'limit, cores',
     ],
-    ...phases.map(({ name, perSecond, holders }) => [name, short(perSecond), ...cells(holders)]),
-    ['all phases', '', ...cells(added(phases.map(({ holders }) => holders)))],
+    ...Array.from(
+      Map.groupBy(all, ({ name }) => name),
+      ([name, turns]) => [
+        name,
+        short(spread(turns.map(({ perSecond }) => perSecond)).median),
+        ...cells(turns),
+      ],
+    ),
+    ['all phases', '', ...cells(all)],
   ])
 }

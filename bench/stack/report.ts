@@ -1,7 +1,10 @@
-// The tables of the stacks: their rates side by side, the costs of each, and the round trips of the mesh.
+// The tables of the stacks: their rates and processor times side by side, the costs of each, and the round trips of the
+// mesh. A figure is the median of the rounds.
 
-import { aligned, short } from '../harness/table.ts'
-import { IN_FLIGHT, kindOf, type Phase } from './phases.ts'
+import { spread } from '../harness/statistics.ts'
+import { aligned, short, shown } from '../harness/table.ts'
+import { ratioByRound } from '../harness/turns.ts'
+import { IN_FLIGHT, kindOf, type RequestName, type Turn } from './phases.ts'
 import { TRIP_MS, type Trips } from './trips.ts'
 
 /** `beside` is the mesh of another copy of the package. In `keyed`, an account's team is its placement key. */
@@ -10,56 +13,94 @@ export type StackName = (typeof STACKS)[number]
 
 const MEMORY_AIM = 2
 
-/** A ratio needs PostgreSQL in the same run. */
-export function rateTable(results: ReadonlyMap<StackName, readonly Phase[]>): string {
+type Results = ReadonlyMap<StackName, readonly Turn[]>
+
+interface Line {
+  readonly title: string
+  readonly aim?: string | undefined
+  /** One figure for each round. */
+  of(turns: readonly Turn[]): readonly number[]
+}
+
+/** A ratio needs its anchor in the same run. */
+function sideBySide(title: string, results: Results, lines: readonly Line[]): string {
   const stacks = [...results.keys()]
-  const meshes = results.has('postgres') ? stacks.filter((name) => name !== 'postgres') : []
-  const line = (title: string, aim: string, of: (phases: readonly Phase[]) => number) => {
-    const value = (name: StackName) => of(results.get(name)!)
-    const ratios = meshes.map((name) => short(value(name) / value('postgres')))
-    return [title, ...stacks.map((name) => short(value(name))), ...ratios, meshes.length > 0 ? aim : '']
-  }
-  const names = new Set([...results.values()].flat().map(({ name }) => name))
+  const pairs = (['beside', 'postgres'] as const)
+    .filter((anchor) => results.has(anchor))
+    .flatMap((anchor) =>
+      stacks.filter((name) => name !== anchor && name !== 'postgres').map((name) => ({ name, anchor })),
+    )
   return aligned([
-    [
-      `requests a second, ${IN_FLIGHT} at a time`,
-      ...stacks,
-      ...meshes.map((name) => `${name} ÷ postgres`),
-      'aim',
-    ],
-    ...[...names].map((name) => {
-      const { title, aim } = kindOf(name)
-      const rate = (phases: readonly Phase[]) =>
-        phases.find((each) => each.name === name)?.perSecond ?? Number.NaN
-      return line(title, aim === undefined ? '' : `≥ ${aim}`, rate)
+    [title, ...stacks, ...pairs.map(({ name, anchor }) => `${name} ÷ ${anchor}`), 'aim'],
+    ...lines.map(({ title, aim = '', of }) => {
+      const values = (name: StackName) => of(results.get(name)!)
+      return [
+        title,
+        ...stacks.map((name) => shown(spread(values(name)))),
+        ...pairs.map(({ name, anchor }) => short(ratioByRound(values(name), values(anchor)))),
+        pairs.some(({ anchor }) => anchor === 'postgres') ? aim : '',
+      ]
     }),
-    line('most MiB of all processes', `≤ ${MEMORY_AIM}`, (phases) =>
-      Math.max(...phases.map(({ memoryMiB }) => memoryMiB)),
-    ),
   ])
 }
 
-const COSTS: Readonly<Record<string, (phase: Phase) => number>> = {
-  'alone, p50 ms': (phase) => phase.aloneMs,
-  'p99 ms': (phase) => phase.p99Ms,
-  'processor µs': (phase) => phase.processorUs,
-  messages: (phase) => phase.messages,
-  signed: (phase) => phase.signed,
-  verified: (phase) => phase.verified,
-  'trips to RocksDB': (phase) => phase.rocksTrips,
-  'kB read': (phase) => phase.bytesRead / 1000,
-  MiB: (phase) => phase.memoryMiB,
+const phasesIn = (results: Results): readonly RequestName[] => [
+  ...new Set([...results.values()].flat().map(({ name }) => name)),
+]
+
+const lineOf = (name: RequestName, figure: 'perSecond' | 'processorUs'): Line => ({
+  title: kindOf(name).title,
+  of: (turns) => turns.filter((turn) => turn.name === name).map((turn) => turn[figure]),
+})
+
+export const rateTable = (results: Results): string =>
+  sideBySide(`requests a second, ${IN_FLIGHT} at a time`, results, [
+    ...phasesIn(results).map((name) => {
+      const { aim } = kindOf(name)
+      return { ...lineOf(name, 'perSecond'), aim: aim === undefined ? aim : `≥ ${aim}` }
+    }),
+    {
+      title: 'most MiB of all processes',
+      aim: `≤ ${MEMORY_AIM}`,
+      of: (turns) => [Math.max(...turns.map(({ memoryMiB }) => memoryMiB))],
+    },
+  ])
+
+export const processorTable = (results: Results): string =>
+  sideBySide(
+    'processor µs for each request',
+    results,
+    phasesIn(results).map((name) => lineOf(name, 'processorUs')),
+  )
+
+const COSTS: Readonly<Record<string, (turn: Turn) => number>> = {
+  'alone, p50 ms': (turn) => turn.aloneMs,
+  'p99 ms': (turn) => turn.p99Ms,
+  messages: (turn) => turn.messages,
+  signed: (turn) => turn.signed,
+  verified: (turn) => turn.verified,
+  'trips to RocksDB': (turn) => turn.rocksTrips,
+  'kB read': (turn) => turn.bytesRead / 1000,
+  MiB: (turn) => turn.memoryMiB,
+  'other stacks, % of a core': (turn) => turn.waiting,
 }
 
-export const costTable = (stack: StackName, phases: readonly Phase[]): string =>
+export const costTable = (stack: StackName, all: readonly Turn[]): string =>
   aligned([
     [`${stack}, for each request`, ...Object.keys(COSTS), 'failed', 'wrong'],
-    ...phases.map((phase) => [
-      phase.name,
-      ...Object.values(COSTS).map((of) => (Number.isNaN(of(phase)) ? '' : short(of(phase)))),
-      [phase.failures.length, ...new Set(phase.failures)].join(' '),
-      `${phase.wrong}`,
-    ]),
+    ...Array.from(
+      Map.groupBy(all, ({ name }) => name),
+      ([name, turns]) => {
+        const medians = Object.values(COSTS).map((of) => spread(turns.map(of)).median)
+        const failures = turns.flatMap((turn) => turn.failures)
+        return [
+          name,
+          ...medians.map((median) => (Number.isNaN(median) ? '' : short(median))),
+          [failures.length, ...new Set(failures)].join(' '),
+          `${turns.reduce((sum, { wrong }) => sum + wrong, 0)}`,
+        ]
+      },
+    ),
   ])
 
 /** Two columns for each run, which its key names. */

@@ -2,8 +2,9 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { type Account, type App, checksum, client, newAccount, PAGE, serve } from './app.ts'
-import { type Phase, REQUESTS, type RequestName, runPhases } from './phases.ts'
+import { REQUESTS, type RequestName, runPhases, type Turn } from './phases.ts'
 import { costTable, rateTable } from './report.ts'
+import type { Stack } from './stacks.ts'
 
 function inMemory(): App {
   const accounts = new Map<number, Account>()
@@ -31,14 +32,32 @@ function inMemory(): App {
   }
 }
 
-async function phasesOf(mistake: Partial<App>, names: readonly RequestName[]): Promise<readonly Phase[]> {
+async function stackWith(mistake: Partial<App>): Promise<Stack> {
   const { server, port } = await serve({ ...inMemory(), ...mistake })
   onTestFinished(() => server.close().closeAllConnections())
-  const stack = { app: client([port]), processes: () => [], counts: async () => [] }
-  const phases: Phase[] = []
-  for await (const phase of runPhases(stack, { size: 100, seconds: 0.04 }, names)) phases.push(phase)
-  return phases
+  return { app: client([port]), processes: () => [], counts: async () => [] }
 }
+
+const PLAN = { size: 100, seconds: 0.04, rounds: 1 }
+
+async function phasesOf(mistake: Partial<App>, names: readonly RequestName[]): Promise<readonly Turn[]> {
+  const stacks = new Map([['mesh', await stackWith(mistake)]])
+  const turns: Turn[] = []
+  for await (const [, turn] of runPhases(stacks, PLAN, names)) turns.push(turn)
+  return turns
+}
+
+test('stacks take turns in each phase, and each gets all accounts', async () => {
+  const stacks = new Map([
+    ['a', await stackWith({})],
+    ['b', await stackWith({})],
+  ])
+  const turns: unknown[] = []
+  for await (const turn of runPhases(stacks, { ...PLAN, rounds: 3 }, ['all'])) turns.push(turn)
+  expect(turns).toMatchObject(
+    ['sign-up', 'all'].flatMap((name) => [...'abbaab'].map((stack) => [stack, { name, wrong: 0 }])),
+  )
+})
 
 test('a right app passes every phase, and a ratio needs PostgreSQL', async () => {
   const names = Object.keys(REQUESTS) as RequestName[]
