@@ -160,6 +160,7 @@ export const GRANTS = {
     tail: HOSTS,
     vouch: HOSTS,
     shardNames: HOSTS,
+    statesInBlocks: HOSTS,
     states: HOSTS,
     piece: HOSTS,
     shape: HOSTS,

@@ -6,6 +6,7 @@ import type { Elsewhere } from '../../kernel/activation/shared/elsewhere.ts'
 import type { ActorTurns } from '../../kernel/activation/shared/turns.ts'
 import type { CallServices } from '../../kernel/call/call-init.ts'
 import type { Hosting, PeerParts } from '../../kernel/host/hosting.ts'
+import type { Extent } from '../../kernel/storage/inventory/cold-segment-inventory.ts'
 import type { TypeInfo } from '../../kernel/type/type-info.ts'
 import type { PastLogs } from '../past/history/past-logs.ts'
 import type { InputSource } from '../watches/inputs.ts'
@@ -13,9 +14,31 @@ import type { RecentCommits } from '../watches/recent-commits.ts'
 import type { BootRequests } from './boot-requests.ts'
 import type { Selection } from './query-requests.ts'
 
+/** Where the names of a type were when a walk began, as far as they follow `after`. */
+export interface Roster {
+  readonly type: string
+  readonly after: string
+  /** In order. */
+  readonly inMemory: readonly ActorKey[]
+  /** The journals that have all other names. */
+  readonly extents: readonly Extent[]
+}
+
+/** The first names of a roster that follow `after`, in order. */
+export interface WalkPage {
+  readonly roster: Roster
+  readonly after: string
+  readonly names: readonly ActorKey[]
+  readonly isLast: boolean
+}
+
 /** Implemented and explained in feed/shard-names.ts. */
 export interface WalkNames {
-  of(walk: string, type: string, after: string): Promise<readonly ActorKey[] | undefined>
+  /**
+   * The page with the names that come next after `after`; it may begin earlier. `last`: a page that this walk has had. Undefined
+   * while a peer of 0.6 may own a shard. Catch up with the registry first.
+   */
+  of(walk: string, type: string, after: string, last?: WalkPage): Promise<WalkPage | undefined>
   drop(walk: string): void
   stop(): void
 }

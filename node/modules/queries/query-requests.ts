@@ -170,6 +170,15 @@ export const SHARD_NAMES = requestType(
   }),
 )
 
+export type ActorInBlock = readonly [actor: ActorKey, journal: LogKey, block: number]
+
+/** To the owner of the actors (feed/states-in-memory.ts). The answer is encoded like that to a {@link STATES}, and has a line for each. */
+export const STATES_IN_BLOCKS = requestType(
+  'statesInBlocks',
+  list(tuple<ActorInBlock>(singleActor, log, count), NAMES_PER_BULK),
+  bytes,
+)
+
 export interface TailRequest {
   readonly journal: LogKey
   readonly type: string

@@ -61,7 +61,8 @@ export const openSegments = (
     .map(({ key: journal, ordinal }) => ({ journal, ordinal, epoch, length: Number.POSITIVE_INFINITY }))
 
 /** Blocks beyond a segment's length do not count [read-only-committed]. Nor does a trace without blocks, from a faulty peer. */
-const endsWithin = ({ blocks }: InventoryTrace, length: number): boolean => (blocks.at(-1) ?? length) < length
+export const endsWithin = ({ blocks }: InventoryTrace, length: number): boolean =>
+  (blocks.at(-1) ?? length) < length
 
 /** The name's trace in that segment. The journal can also have records from other epochs in which its writer owned the shard. */
 export const traceIn = (

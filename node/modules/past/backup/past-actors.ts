@@ -205,6 +205,11 @@ export class PastActors {
     return found
   }
 
+  /** The newest block that the moment has of the actor. */
+  lastBlockOf(named: ActorBlocks): Omit<PlacedBlock, 'block'> | undefined {
+    return this.#readingOf(named)?.unread.at(-1)
+  }
+
   /** Finds the blocks of `actors`, which may be of any types. */
   async locate(actors: readonly ActorKey[]): Promise<readonly ActorBlocks[]> {
     const locate = async (actor: ActorKey): Promise<readonly ActorBlocks[]> => {

@@ -21,9 +21,9 @@
 // is a *walk*: it takes the cut, lists the names of the type's shards (shard-names.ts), and asks for their states in that order.
 // Meanwhile its cursor has the last name. Then the reader has all that is in the cut, and goes on from there like any other.
 //
-// - [walk-follows-cut] A walk catches up with the registry after it has taken its cut. Otherwise a shard could move in between, and
-//   the cut could have a change by its new owner, which neither the former owner nor a later pass would give.
-// - [walk-lists-first] A walk lists all names before it gives a state. So a loop that creates actors does not meet them, and ends.
+// - [walk-follows-cut] A walk catches up with the registry after it has taken its cut. Otherwise a shard could begin or move in
+//   between, and the cut could have a change by its new owner, which neither the walk nor a later pass would give.
+// - [walk-lists-first] A walk fixes its names before it gives a state. So a loop that creates actors does not meet them, and ends.
 // - [feed-misses-nothing] After a pass, the reader has every change that was acknowledged before it began. A journal that
 //   no shard of the type needs is passed over, because its actors were copied before the cut. If one is retired during the
 //   pass, the pass fails, and the next one takes a new cut.
@@ -47,7 +47,7 @@ import type { JournalEntry, RegistryState } from '../../../../mesh/registry/type
 import { SilentPeer } from '../../../driver/mesh-handle.ts'
 import { openSegments } from '../../../kernel/storage/read/restore.ts'
 import { Backoff, Signal, sleep } from '../../../ports/timing.ts'
-import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
+import { ANSWER_MS, type QueryParts, RETRY_MS, type WalkPage } from '../parts.ts'
 import {
   type JournalCut,
   type JournalTail,
@@ -136,8 +136,8 @@ export interface PassEnd {
   readonly cut: JournalCut
   /** By ascending ordinal. From block `end` on, a journal has nothing of the type. `bytes` is about its size up to there. */
   readonly journals: readonly (readonly [key: LogKey, ordinal: number, end: number, bytes: number])[]
-  /** The names of its walk, once they are listed [walk-lists-first]. */
-  readonly names?: readonly ActorKey[] | undefined
+  /** The page that its walk has come to, with the walk's roster [walk-lists-first]. */
+  readonly page?: WalkPage | undefined
 }
 
 interface PassGoal extends PassEnd {
@@ -228,31 +228,36 @@ export class ChangeFeed {
     this.#passed = goal.id
   }
 
-  /** Gives the states that the reader lacks of its first cut. If the names cannot be listed, it leaves that to the journals. */
+  /** Gives the states that the reader lacks of its first cut. Beside a peer of 0.6, it leaves that to the journals. */
   async *#walk(asking: Omit<StatesRequest, 'actors'>): AsyncGenerator<FeedBatch> {
     const { mesh, nameLists } = this.#parts
-    const { walked = '', ...start } = this.cursor!
+    const { walked: _, ...start } = this.cursor!
     const text = textOfCursor(start)
-    const after = actorKey(this.#type, walked)
-    await mesh.catchUp(ANSWER_MS) // [walk-follows-cut]
-    const listed = this.end?.names ?? (await nameLists.of(text, this.#type, after))
-    if (listed === undefined) {
-      this.cursor = start
-      return
-    }
-    if (this.end) this.end = { ...this.end, names: listed }
-    const names = listed.slice(placeOf(listed, `${after}\0`))
-    for await (const [actors, found] of this.#portions(stepsOf(names), asking, (some) =>
-      this.latest(some, asking),
-    )) {
-      const items: FeedItem[] = []
-      for (const [n, actor] of actors.entries())
-        if (exists(found[n]!))
-          items.push({ actor, latest: found[n]!, cursor: () => textInWalk(text, nameOfActor(actor)) })
-      const cursor = { ...start, walked: nameOfActor(actors.at(-1)!) }
-      yield { items, cursor }
-      this.cursor = cursor
-    }
+    let page = this.end?.page
+    let first = WALK_STEP.first
+    do {
+      const after = actorKey(this.#type, this.cursor!.walked ?? '')
+      await mesh.catchUp(ANSWER_MS) // [walk-follows-cut]
+      page = await nameLists.of(text, this.#type, after, page)
+      if (page === undefined) {
+        this.cursor = start
+        return
+      }
+      if (this.end) this.end = { ...this.end, page }
+      const steps = stepsOf(page.names.slice(placeOf(page.names, `${after}\0`)), { ...WALK_STEP, first })
+      for await (const [actors, found] of this.#portions(steps, asking, (some) =>
+        this.latest(some, asking),
+      )) {
+        const items: FeedItem[] = []
+        for (const [n, actor] of actors.entries())
+          if (exists(found[n]!))
+            items.push({ actor, latest: found[n]!, cursor: () => textInWalk(text, nameOfActor(actor)) })
+        const cursor = { ...start, walked: nameOfActor(actors.at(-1)!) }
+        yield { items, cursor }
+        this.cursor = cursor
+      }
+      first = WALK_STEP.most
+    } while (!page.isLast)
     this.cursor = { era: start.era, known: start.first!, read: start.first! }
     nameLists.drop(text)
   }
@@ -559,7 +564,7 @@ export class ChangeFeed {
 /** Cuts `entries` into steps of `first` entries, which grow up to `most`. */
 function stepsOf<Entry>(
   entries: readonly Entry[],
-  { first, most } = WALK_STEP,
+  { first, most }: typeof WALK_STEP,
 ): readonly (readonly Entry[])[] {
   const steps: Entry[][] = []
   for (let from = 0, size = first; from < entries.length; from += size, size = Math.min(4 * size, most))

@@ -1,4 +1,5 @@
-// Reads the states of one type as of one moment, for `mesh export`.
+// Reads the states of one type as of one moment, for `mesh export`. The inventories of its shards' segments have the names. The
+// owners give the states that they have in memory (states-in-memory.ts), and the others are replayed from their blocks.
 //
 // - [export-is-one-cut] All states are from the same moment, so each transaction among them is there whole or not at all.
 // - [export-cursor-comes-last] Only the last change has the cursor of that moment. The others have the one with which the export
@@ -7,20 +8,20 @@
 import { isTombstone } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
-import { type ActorKey, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, actorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import type { Change } from '../../../api/indexes.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { argumentsIn } from '../../../kernel/call/target.ts'
 import { lengthOf, type Moment } from '../../past/archive/moment.ts'
-import type { PastActor } from '../../past/backup/backed-up-actors.ts'
 import type { Backups } from '../../past/backup/backup.ts'
 import { type ActorBlocks, inBatches, namesIn, type PastActors } from '../../past/backup/past-actors.ts'
 import type { PastParts } from '../../past/parts.ts'
 import { workflowsIn } from '../../workflows/workflow-table.ts'
-import type { JournalCut } from '../query-requests.ts'
+import type { ActorInBlock, JournalCut } from '../query-requests.ts'
 import { checkKnown } from './changes.ts'
 import { eraOf, NOTHING, offsetOf, textOfCursor } from './cursor.ts'
+import { StatesInMemory } from './states-in-memory.ts'
 
 /** The stored work of actors, which their states do not include. */
 export interface LeftBehind {
@@ -73,16 +74,23 @@ async function* statesIn(
   const leftBehind = { alarms: 0, sends: 0, workflows: 0, calls: 0 }
   const unreadable: string[] = []
   let held: Change | undefined
-  for await (const batch of inBatches(named, () => present.bytes)) {
+  const inMemory = new StatesInMemory(parts)
+  for await (const batch of inBatches(named, () => present.bytes + inMemory.bytes)) {
     parts.checkOpen()
-    for (const [actor, found] of await present.read(batch)) {
-      if (found instanceof Error) unreadable.push(`${actor}: ${found.message}`)
-      if (found === undefined || found instanceof Error) continue
-      const exists = found.absence === undefined
-      if (!isTombstone(found)) count(leftBehind, found.taskQueue)
-      if (!exists && since === undefined) continue
+    const atOwners = await inMemory.of(batch.flatMap((each) => inLastBlock(present, each)))
+    const replayed = await present.read(batch.filter(([actor]) => !atOwners.has(actor)))
+    for (const [actor] of batch) {
+      let stored = atOwners.get(actor)
+      if (stored === undefined) {
+        const found = replayed.get(actor)
+        if (found instanceof Error) unreadable.push(`${actor}: ${found.message}`)
+        if (found === undefined || found instanceof Error) continue
+        if (!isTombstone(found)) count(leftBehind, found.taskQueue)
+        if (found.absence === undefined) stored = found
+        else if (since === undefined) continue
+      }
       if (held) yield held
-      const { state, version, init, fields = [] } = exists ? await migrated(parts, type, found) : {}
+      const { state, version, init, fields = [] } = stored ? await migrated(parts, actor, stored) : {}
       held = {
         name: nameOfActor(actor),
         state,
@@ -98,11 +106,16 @@ async function* statesIn(
   yield { at: moment.at, leftBehind, unreadable }
 }
 
+function inLastBlock(present: PastActors, named: ActorBlocks): readonly ActorInBlock[] {
+  const last = present.lastBlockOf(named)
+  return last ? [[named[0], last.log, last.blockNumber]] : []
+}
+
 /** A state that this peer cannot migrate stays as it is stored. Its `version` says so, and an import migrates it. */
-async function migrated(parts: PastParts, type: string, found: PastActor): Promise<StateAndInit> {
-  const info = parts.types.find(type)
+async function migrated(parts: PastParts, actor: ActorKey, found: StateAndInit): Promise<StateAndInit> {
+  const info = parts.types.find(typeOfActor(actor))
   if (info === undefined || found.version > info.version || parts.shapes.fits(info, found)) return found
-  const current = await parts.shapes.preview(info, found.entry.key, found).catch(() => found)
+  const current = await parts.shapes.preview(info, actor, found).catch(() => found)
   return { ...current, init: found.init }
 }
 

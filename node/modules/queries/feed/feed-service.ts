@@ -42,6 +42,7 @@ import {
   type ScanRequest,
   SHARD_NAMES,
   STATES,
+  STATES_IN_BLOCKS,
   type StatesRequest,
   TAIL,
   TAIL_WAIT_MS,
@@ -59,6 +60,7 @@ import { type JournalTails, lastOfEach, mentionsIn } from './journal-tails.ts'
 import { vouchFor } from './quiet-journals.ts'
 import { namesAtOwner } from './shard-names.ts'
 import { type Content, encodeLargeStates, encodeStates, type Latest } from './states-answer.ts'
+import { statesInBlocks } from './states-in-memory.ts'
 import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
 /** How long an index waits for a conversion that claims unique values [conversion-claims-values]. */
@@ -220,6 +222,7 @@ export class FeedService {
     mesh.answer(VOUCH, (asked) => vouchFor(mesh, asked))
     mesh.answer(SCAN, async (asked) => (await scan(parts, asked)) ?? refuse('does not hold these blocks'))
     mesh.answer(SHARD_NAMES, (asked) => namesAtOwner(parts, asked))
+    mesh.answer(STATES_IN_BLOCKS, (asked) => statesInBlocks(parts, asked))
     const answers = new UnsentAnswers(parts)
     mesh.answer(STATES, (asked, from) =>
       answers.make(from, asked, async (unsent) =>
