@@ -63,7 +63,7 @@ const indexes: Scene = {
       assert(changes >= expected)
     }
     await time('the feed from its start, for each', size, () => feed(size))
-    await repeat('a change, and then the feed', 10, (n) =>
+    await repeat('a change, and then the feed', CALLS, (n) =>
       node
         .actor(Ticket, ids[n]!)
         .rate(n)

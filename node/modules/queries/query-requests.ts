@@ -190,6 +190,8 @@ export interface TailRequest {
   readonly changes?:
     | { readonly from: number; readonly known: JournalCut; readonly want: WantedState }
     | undefined
+  /** With `changes`: only their mentions are wanted. A writer of 0.6 sends states all the same. */
+  readonly omitsStates?: boolean | undefined
 }
 
 export interface JournalTail {
@@ -216,6 +218,7 @@ export const TAIL = requestToEachHost(
     flush: optional(flag),
     after: optional(count),
     changes: optional(object<NonNullable<TailRequest['changes']>>({ from: count, known: cut, want: wanted })),
+    omitsStates: optional(flag),
   }),
   object<JournalTail>({
     length: count,

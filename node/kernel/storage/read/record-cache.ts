@@ -102,7 +102,11 @@ export class RecordCache {
 
   stateOf(actor: ActorKey, last: ChainFragment): EncodedState | undefined {
     const cached = this.#use(actor, last)
-    return cached?.traits && { ...cached.traits, state: must(unpack(cached)[0], 'the cached state') }
+    if (cached?.traits === undefined) return undefined
+    const { pieces, traits } = cached
+    const { version, fields, init, hasNoTasks } = traits
+    const state = new Uint8Array(pieces, LENGTH_BYTES, new DataView(pieces).getUint32(0, true))
+    return { state, version, fields, init, hasNoTasks }
   }
 
   /** Also caches the state at the end of the chain, if the chain's records are cached. */

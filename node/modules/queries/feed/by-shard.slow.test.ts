@@ -17,13 +17,15 @@ class Account extends Actor {
   }
 }
 
+class Other extends Account {}
+
 const HOSTS = ['a', 'b', 'c']
 const NAMES = Array.from({ length: 120 }, (_, n) => `a${n}`).sort()
 
 /** Each account has a cent. All but the first 40 are asleep. */
 async function stage() {
   const mesh = runtimeMesh()
-  for (const host of HOSTS) await mesh.add(host, [Account], { limits: { idleMs: 5000 } })
+  for (const host of HOSTS) await mesh.add(host, [Account, Other], { limits: { idleMs: 5000 } })
   const { runtime, peer } = mesh.node('a')
   const account = (name: string) => runtime.ref(Account, name)
   const set = (names: readonly string[], cents: number) =>
@@ -94,4 +96,23 @@ test('an export counts the alarms of awake and sleeping actors', async () => {
 test('an export goes on without an owner that is lost', async () => {
   const { mesh, exported } = await stage()
   expect((await exported(async () => mesh.isolate('c'))).cents).toEqual(ONE_CENT_EACH)
+})
+
+test('a pass from a cursor reads no journal, however much other types have written there', async () => {
+  const { mesh, runtime, set } = await stage()
+  let after: string | undefined
+  const pass = async (): Promise<readonly string[]> => {
+    const names: string[] = []
+    for await (const { name, cursor } of runtime.queries.changes(Account, { after, follow: false })) {
+      names.push(name)
+      after = cursor
+    }
+    return names.sort()
+  }
+  for (const _ of [1, 2]) await mesh.await(pass())
+  for (const name of NAMES.slice(0, 20)) await mesh.await(runtime.ref(Other, name).set(1))
+  await set(NAMES.slice(0, 10), 2)
+  using reads = vi.spyOn(JournalReader.prototype, 'fromCopy')
+  expect(await mesh.await(pass())).toEqual(NAMES.slice(0, 10))
+  expect(reads).not.toHaveBeenCalled()
 })

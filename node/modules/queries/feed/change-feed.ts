@@ -199,7 +199,8 @@ export class ChangeFeed {
     const goal = await (this.end && !this.#lastInCut ? this.#sameGoal(this.end) : this.#goal(how))
     if (how.keepsCut) this.end ??= { cut: goal.cut, journals: goal.journals }
     if (isBulk(asking) && mayWalk(this.cursor!)) yield* this.#walk(asking)
-    const early = this.#statesIn(goal.tails)
+    // A finite pass takes no state from a tail: that state may be older than the cut, and no newer one may follow.
+    const early: Early = how.keepsCut ? new Map() : this.#statesIn(goal.tails)
     for (const [journal, ordinal, to] of goal.journals) {
       let next: Promise<Scanned> | undefined
       for (let from = blockAt(reachOf(this.cursor!.read, ordinal)); from < to;) {
@@ -450,11 +451,9 @@ export class ChangeFeed {
     const { read, known } = this.cursor ?? {}
     const quiet = this.#quiet.tails(asksAllWriters ? [] : journals, flush)
     const ask = async ({ key: journal, boot, ordinal }: JournalEntry): Promise<JournalTail> => {
-      // Ask for no states in a finite pass: one that comes with a tail may be older than the cut, and no newer one may follow.
-      const from =
-        this.hasAllStates && !keepsCut ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
+      const from = this.hasAllStates ? blockAt(reachOf(read!, ordinal)) : Number.POSITIVE_INFINITY
       const changes = Number.isFinite(from) ? { from, known: known!, want } : undefined
-      const asked = { journal, type: this.#type, flush, changes }
+      const asked = { journal, type: this.#type, flush, changes, ...(keepsCut && { omitsStates: true }) }
       const tail = await this.#parts.requests.ask(boot, TAIL, asked, ANSWER_MS)
       this.#quiet.heard(journal, tail)
       return tail

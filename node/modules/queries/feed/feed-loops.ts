@@ -4,6 +4,7 @@
 // - [finite-pass-names-once] With `follow: false`, each name comes at most once, so that a loop can count or add up. A pass meets
 //   a name again if its actor was changed, copied or migrated meanwhile. All that is beyond the cut, and left to the next pass.
 
+import { placeOf } from '../../../../checkpoint/store/sorted-table.ts'
 import { parseActorKey } from '../../../../mesh/ids.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Change, Changes, ChangesOptions } from '../../../api/indexes.ts'
@@ -60,17 +61,29 @@ export function changeLoops(type: string, options: ChangesOptions, open: OpenFee
   }
 }
 
+/** A walk gives its names in order, and may have more of them than a `Set` can take. So those go into a list, without a hash. */
+class SeenNames {
+  readonly #ascending: string[] = []
+  readonly #others = new Set<string>()
+
+  /** False if the name was added before. */
+  add(name: string): boolean {
+    const last = this.#ascending.at(-1)
+    if (last === undefined || name > last) return this.#ascending.push(name) > 0
+    if (this.#ascending[placeOf(this.#ascending, name)] === name) return false
+    return this.#others.size < this.#others.add(name).size
+  }
+}
+
 /** Drops repeated names [finite-pass-names-once]. Holds the last change back, which gets the cursor of the repeats after it. */
 function onceEach(next: ReadBatch): ReadBatch {
-  const seen = new Set<string>()
+  const seen = new SeenNames()
   const held: Change[] = []
   return async () => {
     const changes = await next()
     if (changes === undefined) return held.length > 0 ? held.splice(0) : undefined
-    for (const change of changes) {
-      const isRepeat = seen.size === seen.add(change.name).size
-      held.push(isRepeat ? { ...held.pop()!, cursor: change.cursor } : change)
-    }
+    for (const change of changes)
+      held.push(seen.add(change.name) ? change : { ...held.pop()!, cursor: change.cursor })
     return held.splice(0, held.length - 1)
   }
 }
@@ -111,13 +124,13 @@ function loop<Item>(type: string, options: ChangesOptions, open: OpenFeed<Item>)
       )
     return value === undefined ? leave() : { done: false, value }
   }
+  const fail = (error: unknown): typeof OVER => {
+    if (left.signal.aborted) return OVER
+    leave()
+    throw hasCode(error, 'MESH_UNAVAILABLE') ? about(parseActorKey(`${type}.changes`), error) : error
+  }
   return {
-    next: () =>
-      next().catch((error: unknown) => {
-        if (left.signal.aborted) return OVER
-        leave()
-        throw hasCode(error, 'MESH_UNAVAILABLE') ? about(parseActorKey(`${type}.changes`), error) : error
-      }),
+    next: () => next().catch(fail),
     // A generator's own `return` would wait for the next change.
     return: async () => leave(),
   }

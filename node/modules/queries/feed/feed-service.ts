@@ -243,7 +243,7 @@ export class FeedService {
     return bytes <= this.#parts.limits.maxBytes
   }
 
-  async #tail({ journal, type, flush, after, changes }: TailRequest): Promise<JournalTail> {
+  async #tail({ journal, type, flush, after, changes, omitsStates }: TailRequest): Promise<JournalTail> {
     const { journals, host } = this.#parts.hosting()
     const tails = this.tails ?? refuse('hosts no actors yet')
     const defers = this.#parts.types.find(type)?.mayDefer ?? false
@@ -258,6 +258,7 @@ export class FeedService {
     const found = { ...tail(), defers }
     const mentions = changes && tails.recent(journal, type, changes.from)
     if (!changes || !mentions?.length) return found
+    if (omitsStates) return { ...found, mentions }
     const { known, want } = changes
     const withoutRows: ActorKey[] = []
     const rows = mentions.map(([actor, , , , , , changedAt]) => {
