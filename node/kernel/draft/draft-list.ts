@@ -97,7 +97,8 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
     if (!isObject(stored) || !makesView) return stored
     const seen = this.whole.see(stored, this, index)
     this.#items[index] = seen
-    if (--this.#viewsUntilScan === 0) this.#items = Object.assign(new Array(this.stored.length), this.#items)
+    if (--this.#viewsUntilScan === 0)
+      this.#items = Object.assign(this.whole.slotsForScan(this.stored.length), this.#items)
     return seen
   }
 

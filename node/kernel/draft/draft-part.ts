@@ -31,8 +31,8 @@ export interface DraftContext {
   readonly beforeChange: (() => void) | undefined
   /** Reports a `delete` on a stored object, so that `UnknownFields` does not keep the field. */
   noteDeleted(stored: object, key: unknown): void
-  /** Runs `check` before each patch is made. For changes that no trap sees, such as those of a Date. */
-  beforePatch(check: () => void): void
+  /** A list for the views that a scan makes, which is emptied when the call ends. */
+  slotsForScan(length: number): unknown[]
 }
 
 /** Returns the value with plain data in place of its views. */

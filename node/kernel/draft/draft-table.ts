@@ -1,7 +1,6 @@
 // The parts of a draft that have keys: objects, Maps and Sets. Each notes the keys that were removed and added, so no
 // change costs more in a larger one. A key that is deleted and set again is both, and so moves to the end.
 
-import { inspect } from 'node:util'
 import { collide, MAX_CHAIN } from '../../../checkpoint/collisions.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { type Collection, KEYS, type Patch, shallowCopy, VALUE } from '../../../checkpoint/records/patches.ts'
@@ -9,17 +8,8 @@ import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
 import { invariant } from '../../../mesh/invariant.ts'
 import { MeshError } from '../../api/errors.ts'
 import { crowded, difference, isObject, memberOf, pathTo } from './diff.ts'
-import {
-  type DraftContext,
-  DraftPart,
-  inspectView,
-  PART,
-  patchOf,
-  plain,
-  type ToPlain,
-  type VisitMember,
-} from './draft-part.ts'
-import { inherited, type PropertyName, readOnly, setOn, USE_A_MAP } from './inherited.ts'
+import { type DraftContext, DraftPart, patchOf, plain, type ToPlain, type VisitMember } from './draft-part.ts'
+import { inherited, type PropertyName, setOn, USE_A_MAP } from './inherited.ts'
 import { IteratedEntries, MemberViews } from './member-views.ts'
 import { END, ViewIterator } from './view-iterator.ts'
 
@@ -206,12 +196,16 @@ export class ObjectPart extends TablePart<RecordMembers> {
   }
 }
 
-/**
- * The view is a real Map or Set with overridden methods, because libraries ask the engine what a value is, and a proxy is
- * neither. The part works with stored keys; the method gets views in place of those that are objects.
- */
+/** See collection-views.ts. */
+export interface ViewMaker {
+  viewOf(part: CollectionPart): object
+  useRealPrototypes(): void
+}
+
+/** Works with stored keys. The method gets views in place of those that are objects. */
 export class CollectionPart extends TablePart<Collection> {
-  readonly view: object = this.#makeView()
+  readonly views: ViewMaker
+  readonly view: object
   /** For keys that are objects: `seen` maps a stored key to the view that the method has got, and `stored` maps back. */
   #keys: { readonly seen: Map<unknown, unknown>; readonly stored: Map<unknown, unknown> } | undefined
   /** Shared by all iterators. */
@@ -219,33 +213,16 @@ export class CollectionPart extends TablePart<Collection> {
   /** The keys that are references, by their actors. Made when the method first gives a reference as a key. */
   #references: Map<string, Reference> | undefined
 
-  #makeView(): object {
-    const { stored } = this
-    // `structuredClone` reads the view's real entries. `trap` makes it fail, where it would return an empty copy.
-    const trap = Object.defineProperty({}, 'entries', { enumerable: true, get: () => this.#refuseClone() })
-    const view = stored instanceof Map ? new Map().set(trap, trap) : new Set().add(trap)
-    this.whole.beforePatch(() => {
-      const [property] = Object.keys(view)
-      const what = stored instanceof Map ? 'a Map' : 'a Set'
-      if (property !== undefined)
-        throw new UnserialisableValue(this.path, `${what} with a property ${property}`)
-      if (Reflect.get(Object.getPrototypeOf(view), 'size', view) !== 1)
-        throw new MeshError(
-          'BAD_STATE_CHANGE',
-          `${this.path} was changed with a method of the prototype. Call its own method, as in map.set(key, value)`,
-        )
-    })
-    Object.defineProperty(view, PART, { value: this })
-    for (const [key, member] of stored instanceof Map ? MAP_MEMBERS : SET_MEMBERS)
-      Reflect.defineProperty(view, key, member)
-    return view
-  }
-
-  #refuseClone(): never {
-    throw new MeshError(
-      'BAD_STATE_CHANGE',
-      `${this.path} cannot be cloned by the engine. Copy it with snapshot(value) from actor-mesh`,
-    )
+  constructor(
+    views: ViewMaker,
+    stored: Collection,
+    whole: DraftContext,
+    parent: DraftPart | undefined,
+    key: unknown,
+  ) {
+    super(stored, whole, parent, key)
+    this.views = views
+    this.view = views.viewOf(this)
   }
 
   protected isStored(key: unknown): boolean {
@@ -319,8 +296,8 @@ export class CollectionPart extends TablePart<Collection> {
     this.noteKeys()
     const { stored } = this
     const isSet = stored instanceof Set
-    const order = this.#order ?? new IteratedEntries(stored)
-    this.#order = order
+    this.#order ??= new IteratedEntries(stored, this.whole.slotsForScan(0))
+    const order = this.#order
     let at = order.first
     let added: Iterator<unknown> | undefined
     return new ViewIterator(() => {
@@ -375,90 +352,4 @@ export class CollectionPart extends TablePart<Collection> {
     for (const key of this.added?.keys() ?? []) putChanged(key)
     return copy
   }
-}
-
-interface CollectionView {
-  readonly [PART]: CollectionPart
-}
-type MapView = CollectionView & Map<unknown, unknown>
-
-const SHARED = {
-  [inspect.custom]: inspectView,
-  has(this: CollectionView, key: unknown): boolean {
-    return this[PART].holds(this[PART].storedKey(key))
-  },
-  delete(this: CollectionView, key: unknown): boolean {
-    return this[PART].remove(this[PART].storedKey(key))
-  },
-  clear(this: CollectionView): void {
-    this[PART].clear()
-  },
-  keys(this: CollectionView) {
-    return this[PART].iterate((key) => key, false)
-  },
-  values(this: CollectionView) {
-    return this[PART].iterate((_, value) => value)
-  },
-  entries(this: CollectionView) {
-    return this[PART].iterate((key, value) => [key, value])
-  },
-  forEach(
-    this: CollectionView,
-    visit: (value: unknown, key: unknown, all: CollectionView) => void,
-    self?: unknown,
-  ): void {
-    for (const _ of this[PART].iterate((key, value) => visit.call(self, value, key, this)));
-  },
-}
-
-const MAP_MEMBERS = membersFor(Map.prototype, {
-  ...SHARED,
-  [Symbol.iterator]: SHARED.entries,
-  get(this: CollectionView, key: unknown): unknown {
-    const stored = this[PART].storedKey(key)
-    return this[PART].holds(stored) ? this[PART].read(stored) : undefined
-  },
-  set(this: CollectionView, key: unknown, value: unknown): CollectionView {
-    this[PART].write(this[PART].storedKey(key), value)
-    return this
-  },
-  getOrInsert(this: MapView, key: unknown, value: unknown): unknown {
-    return (this.has(key) ? this : this.set(key, value)).get(key)
-  },
-  getOrInsertComputed(this: MapView, key: unknown, compute: (key: unknown) => unknown): unknown {
-    return (this.has(key) ? this : this.set(key, compute(key))).get(key)
-  },
-})
-
-const SET_MEMBERS = membersFor(Set.prototype, {
-  ...SHARED,
-  [Symbol.iterator]: SHARED.values,
-  add(this: CollectionView, key: unknown): CollectionView {
-    const stored = this[PART].storedKey(key)
-    if (!this[PART].holds(stored)) this[PART].write(stored, true)
-    return this
-  },
-})
-
-/** The view's non-enumerable properties, which shadow all of `prototype`. Methods not in `methods` (`union`) run on a copy. */
-function membersFor(
-  prototype: object,
-  methods: RecordMembers,
-): ReadonlyMap<PropertyName, PropertyDescriptor> {
-  const members = new Map<PropertyName, PropertyDescriptor>()
-  for (const key of Reflect.ownKeys(Object.prototype)) members.set(key, { value: inherited(prototype, key) })
-  for (const key of [...Reflect.ownKeys(prototype), inspect.custom]) {
-    const native: unknown = Object.getOwnPropertyDescriptor(prototype, key)?.value
-    function onCopy(this: CollectionView, ...args: unknown[]): unknown {
-      return Reflect.apply(native as () => unknown, shallowCopy(this), args)
-    }
-    if (Object.hasOwn(methods, key)) members.set(key, { value: readOnly(methods[key] as object) })
-    else if (typeof native === 'function' && key !== 'constructor')
-      members.set(key, { value: readOnly(onCopy) })
-  }
-  return members.set('size', {
-    get(this: CollectionView): number {
-      return this[PART].size
-    },
-  })
 }

@@ -309,6 +309,14 @@ describe('libraries', () => {
       (state) => [isDeepStrictEqual(state, shop()), isDeepStrictEqual(shop(), snapshot(state))],
     ],
     [
+      'isDeepStrictEqual for Sets that were reached before',
+      ({ items }) => {
+        const tags = items.map((item) => item.tags)
+        tags[1]!.add('x')
+        return [isDeepStrictEqual(tags[0], tags[1]), isDeepStrictEqual(tags[1], new Set('x'))]
+      },
+    ],
+    [
       'JSON, inspect and texts',
       (state) => [
         JSON.stringify(state),

@@ -16,6 +16,7 @@ import type { AnyRef } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { defaultLimits } from '../../limits/runtime-limits.ts'
 import type { CallScope, CallState } from '../call/scope.ts'
+import { CollectionViews } from './collection-views.ts'
 import { areEqual, encodePatch, isLargeBinary, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
 import {
@@ -54,7 +55,10 @@ const kept = new Freezer(() => {
 
 export class Draft implements CallState, DraftContext {
   readonly #base: StateCopy
+  /** Run before each patch is made. For changes that no trap sees, such as those of a Date. */
   #checks: (() => void)[] | undefined
+  #collections: CollectionViews | undefined
+  #scans: unknown[][] | undefined
   readonly #view: unknown
   #state: unknown
   readonly #unknown: UnknownFields | undefined
@@ -109,7 +113,7 @@ export class Draft implements CallState, DraftContext {
     if (Array.isArray(stored)) return new ListPart(stored, this, parent, key).view
     if (stored.constructor === Object) return new ObjectView(stored, this, parent, key).view
     if (stored instanceof Map || stored instanceof Set)
-      return new CollectionPart(stored, this, parent, key).view
+      return new CollectionPart(this.#collections ?? this.#beginCollections(), stored, this, parent, key).view
     if (stored instanceof Reference) return this.call?.own(stored as AnyRef & Reference) ?? stored
     if (ArrayBuffer.isView(stored) || types.isDate(stored))
       return this.#seeLeaf(stored as Binary | Date, parent, key)
@@ -122,7 +126,7 @@ export class Draft implements CallState, DraftContext {
       ? this.#copyArray(stored, { parent, key })
       : this.#copyDate(stored)
     this.hasLeafCopies = true
-    this.beforePatch(() => {
+    this.#beforePatch(() => {
       const isSame = ArrayBuffer.isView(stored)
         ? areEqual(stored, copy as Binary)
         : Object.is((copy as Date).getTime(), stored.getTime())
@@ -162,7 +166,21 @@ export class Draft implements CallState, DraftContext {
     this.#deleted.set(stored, (this.#deleted.get(stored) ?? new Set()).add(key))
   }
 
-  beforePatch(check: () => void): void {
+  #beginCollections(): CollectionViews {
+    const made = new CollectionViews()
+    this.#collections = made
+    this.#beforePatch(() => made.check())
+    return made
+  }
+
+  slotsForScan(length: number): unknown[] {
+    const slots = new Array(length)
+    this.#scans ??= []
+    this.#scans.push(slots)
+    return slots
+  }
+
+  #beforePatch(check: () => void): void {
     this.#checks ??= []
     this.#checks.push(check)
   }
@@ -224,6 +242,8 @@ export class Draft implements CallState, DraftContext {
     if (this.call && (this.#arrays ?? this.#changed?.arrays)) this.#watchArrays(this.call.owner)
     for (const [stored, copy] of this.#borrowed ?? []) spareCopies.set(stored, new WeakRef(copy))
     this.#borrowed = undefined
+    // One dead object in V8's old generation that leads to a part would carry all views of the call into that generation.
+    if (this.#scans) for (const slots of this.#scans) slots.fill(undefined)
   }
 
   /** The method may have kept an array that it has got, or one that it has made and put into the state [kept-array-is-loud]. */

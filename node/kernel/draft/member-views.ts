@@ -41,7 +41,7 @@ export class IteratedEntries {
   /** All keys before this position were removed. Otherwise a cache that keeps evicting its first key would take quadratic time. */
   first = 0
   /** The values as iterators have given them to the method. Undefined for those that they have passed over. */
-  readonly values: unknown[] = []
+  readonly values: unknown[]
   readonly #keys: unknown[] = []
   readonly #laterKeys: Iterator<unknown>
   readonly #laterValues: Iterator<unknown>
@@ -49,7 +49,8 @@ export class IteratedEntries {
   #byKey: Map<unknown, unknown> | undefined
   #indexed = 0
 
-  constructor(stored: Collection) {
+  constructor(stored: Collection, values: unknown[]) {
+    this.values = values
     this.#laterKeys = stored.keys()
     this.#laterValues = stored.values()
   }

@@ -1,0 +1,183 @@
+// The view of a Map or Set is a real one with overridden methods, because libraries ask the engine what a value is, and a proxy is
+// neither. The methods pass everything to the view's `CollectionPart` (draft-table.ts).
+//
+// A view inherits those methods, since defining thirty on each would make a scan of items with Sets ten times slower. But a library
+// that compares two values, as `isDeepStrictEqual` does, asks one for its `constructor` and then wants equal prototypes.
+// So from that question on, all views of the call have the engine's prototype, and the methods as their own.
+
+import { inspect } from 'node:util'
+import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { shallowCopy } from '../../../checkpoint/records/patches.ts'
+import { MeshError } from '../../api/errors.ts'
+import { inspectView, PART } from './draft-part.ts'
+import type { CollectionPart, RecordMembers, ViewMaker } from './draft-table.ts'
+import { inherited, type PropertyName, readOnly } from './inherited.ts'
+
+type ViewMembers = ReadonlyMap<PropertyName, PropertyDescriptor>
+
+interface CollectionView {
+  readonly [PART]: CollectionPart
+}
+type MapView = CollectionView & Map<unknown, unknown>
+
+const SHARED = {
+  [inspect.custom]: inspectView,
+  has(this: CollectionView, key: unknown): boolean {
+    return this[PART].holds(this[PART].storedKey(key))
+  },
+  delete(this: CollectionView, key: unknown): boolean {
+    return this[PART].remove(this[PART].storedKey(key))
+  },
+  clear(this: CollectionView): void {
+    this[PART].clear()
+  },
+  keys(this: CollectionView) {
+    return this[PART].iterate((key) => key, false)
+  },
+  values(this: CollectionView) {
+    return this[PART].iterate((_, value) => value)
+  },
+  entries(this: CollectionView) {
+    return this[PART].iterate((key, value) => [key, value])
+  },
+  forEach(
+    this: CollectionView,
+    visit: (value: unknown, key: unknown, all: CollectionView) => void,
+    self?: unknown,
+  ): void {
+    for (const _ of this[PART].iterate((key, value) => visit.call(self, value, key, this)));
+  },
+}
+
+const MAP_MEMBERS = membersFor(Map.prototype, {
+  ...SHARED,
+  [Symbol.iterator]: SHARED.entries,
+  get(this: CollectionView, key: unknown): unknown {
+    const stored = this[PART].storedKey(key)
+    return this[PART].holds(stored) ? this[PART].read(stored) : undefined
+  },
+  set(this: CollectionView, key: unknown, value: unknown): CollectionView {
+    this[PART].write(this[PART].storedKey(key), value)
+    return this
+  },
+  getOrInsert(this: MapView, key: unknown, value: unknown): unknown {
+    return (this.has(key) ? this : this.set(key, value)).get(key)
+  },
+  getOrInsertComputed(this: MapView, key: unknown, compute: (key: unknown) => unknown): unknown {
+    return (this.has(key) ? this : this.set(key, compute(key))).get(key)
+  },
+})
+
+const SET_MEMBERS = membersFor(Set.prototype, {
+  ...SHARED,
+  [Symbol.iterator]: SHARED.values,
+  add(this: CollectionView, key: unknown): CollectionView {
+    const stored = this[PART].storedKey(key)
+    if (!this[PART].holds(stored)) this[PART].write(stored, true)
+    return this
+  },
+})
+
+/** Non-enumerable properties, which shadow all of `prototype`. Methods not in `methods` (`union`) run on a copy. */
+function membersFor(prototype: object, methods: RecordMembers): ViewMembers {
+  const members = new Map<PropertyName, PropertyDescriptor>()
+  for (const key of Reflect.ownKeys(Object.prototype)) members.set(key, { value: inherited(prototype, key) })
+  for (const key of [...Reflect.ownKeys(prototype), inspect.custom]) {
+    const native: unknown = Object.getOwnPropertyDescriptor(prototype, key)?.value
+    function onCopy(this: CollectionView, ...args: unknown[]): unknown {
+      return Reflect.apply(native as () => unknown, shallowCopy(this), args)
+    }
+    if (Object.hasOwn(methods, key)) members.set(key, { value: readOnly(methods[key] as object) })
+    else if (typeof native === 'function' && key !== 'constructor')
+      members.set(key, { value: readOnly(onCopy) })
+  }
+  return members.set('size', {
+    get(this: CollectionView): number {
+      return this[PART].size
+    },
+  })
+}
+
+class InheritingMap extends Map {}
+class InheritingSet extends Set {}
+inheritMembers(InheritingMap.prototype, Map, MAP_MEMBERS)
+inheritMembers(InheritingSet.prototype, Set, SET_MEMBERS)
+
+function inheritMembers(prototype: object, real: object, members: ViewMembers): void {
+  for (const [key, member] of members)
+    if (key !== 'constructor') Reflect.defineProperty(prototype, key, member)
+  Reflect.defineProperty(prototype, 'constructor', {
+    get(this: CollectionView): object {
+      if (this === prototype) return real // for `typeOf`. No key leads to a prototype [keys-stay-in-state].
+      this[PART].views.useRealPrototypes()
+      return readOnly(real)
+    },
+  })
+  Object.freeze(prototype)
+}
+
+function useRealPrototype({ stored, view }: Pick<CollectionPart, 'stored' | 'view'>): void {
+  for (const [key, member] of stored instanceof Map ? MAP_MEMBERS : SET_MEMBERS)
+    Reflect.defineProperty(view, key, member)
+  Reflect.setPrototypeOf(view, stored instanceof Map ? Map.prototype : Set.prototype)
+}
+
+/** The one real entry of a view. `structuredClone` reads that, and fails where it would return an empty copy. */
+class CloneTrap {
+  /** All traps share the getter. V8 keeps a getter in its old generation, and a closure there would keep all views of its call. */
+  static readonly #ENTRIES: PropertyDescriptor = {
+    enumerable: true,
+    get(this: CloneTrap): never {
+      throw new MeshError(
+        'BAD_STATE_CHANGE',
+        `${this.#part.path} cannot be cloned by the engine. Copy it with snapshot(value) from actor-mesh`,
+      )
+    },
+  }
+  readonly #part: CollectionPart
+
+  constructor(part: CollectionPart) {
+    this.#part = part
+    Reflect.defineProperty(this, 'entries', CloneTrap.#ENTRIES)
+  }
+}
+
+/** The views of all Maps and Sets that one call has reached. */
+export class CollectionViews implements ViewMaker {
+  readonly #parts: CollectionPart[] = []
+  #hasRealPrototypes = false
+
+  viewOf(part: CollectionPart): object {
+    const { stored } = part
+    const trap = new CloneTrap(part)
+    const view: object =
+      stored instanceof Map
+        ? Map.prototype.set.call(new InheritingMap(), trap, trap)
+        : Set.prototype.add.call(new InheritingSet(), trap)
+    Reflect.defineProperty(view, PART, { value: part })
+    if (this.#hasRealPrototypes) useRealPrototype({ stored, view })
+    this.#parts.push(part)
+    return view
+  }
+
+  useRealPrototypes(): void {
+    if (this.#hasRealPrototypes) return
+    this.#hasRealPrototypes = true
+    for (const part of this.#parts) useRealPrototype(part)
+  }
+
+  /** Throws for a change that has bypassed a view's methods, and so would be lost. */
+  check(): void {
+    for (const part of this.#parts) {
+      const isMap = part.stored instanceof Map
+      const [property] = Object.keys(part.view)
+      if (property !== undefined)
+        throw new UnserialisableValue(part.path, `${isMap ? 'a Map' : 'a Set'} with a property ${property}`)
+      if (Reflect.get(isMap ? Map.prototype : Set.prototype, 'size', part.view) !== 1)
+        throw new MeshError(
+          'BAD_STATE_CHANGE',
+          `${part.path} was changed with a method of the prototype. Call its own method, as in map.set(key, value)`,
+        )
+    }
+  }
+}
