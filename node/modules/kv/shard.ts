@@ -11,6 +11,7 @@ import type { ActorOptions } from '../../api/actor-options.ts'
 import { MeshError } from '../../api/errors.ts'
 import { BUILT_IN, KV_TYPE } from '../../kernel/type/reserved.ts'
 import { checkKey, KV_SHARD_BYTES, KV_SHARD_KEYS, KV_VALUE_BYTES, sizeOf } from './limits.ts'
+import { SortedKeys } from './sorted-keys.ts'
 
 /** The deletions that a shard remembers, at some 500 bytes each. Fewer happen between two requests of a watcher. */
 const MAX_GONE = 1024
@@ -68,6 +69,7 @@ export class KvShard extends Actor<ShardState> {
     gone: new Map(),
     forgotten: 0,
   }
+  readonly #sorted = new SortedKeys()
 
   get(key: string): KvShardEntry | undefined {
     return this.state.entries.get(key)
@@ -92,6 +94,7 @@ export class KvShard extends Actor<ShardState> {
     state.bytes = bytes
     state.entries.set(key, { value, version })
     state.gone.delete(key)
+    this.#sorted.follow(version, key, true)
     return { version }
   }
 
@@ -103,6 +106,7 @@ export class KvShard extends Actor<ShardState> {
     state.bytes -= sizeOf(key, before.value)
     state.entries.delete(key)
     state.gone.set(key, version)
+    this.#sorted.follow(version, key, false)
     if (state.gone.size > MAX_GONE) {
       const [oldest] = state.gone
       state.forgotten = oldest![1]
@@ -119,30 +123,37 @@ export class KvShard extends Actor<ShardState> {
   }
 
   keys(prefix: string): readonly string[] {
-    return keysIn(this.state.entries, { prefix })
+    return this.#sorted.startingWith(prefix, this.state)
   }
 
   /** For watches: the changes since the revision `after`, or undefined while there are none. */
   changes(query: ShardQuery, after: number): ShardChanges | undefined {
-    return changesIn(this.state, query, after)
+    return changesIn(this.state, this.#sorted, query, after)
   }
 }
 
-function changesIn(state: ShardState, query: ShardQuery, asked: number): ShardChanges | undefined {
+function changesIn(
+  state: ShardState,
+  sorted: SortedKeys,
+  query: ShardQuery,
+  asked: number,
+): ShardChanges | undefined {
   const { revision, forgotten } = state
   // After an accepted data loss, the watcher's revision may not exist any more, so it starts over.
   const after = asked > revision ? 0 : asked
   const knowsAll = asked <= revision && after >= forgotten // [changes-since-revision]
   if (knowsAll && after === revision) return undefined
-  const changed = entriesIn(state.entries, query).filter(([, { version }]) => version > after)
-  const gone = knowsAll ? entriesIn(state.gone, query).filter(([, version]) => version > after) : []
+  const keys = 'key' in query ? keysIn(state.entries, query) : sorted.startingWith(query.prefix, state)
+  const changed = entriesOf(state.entries, keys).filter(([, { version }]) => version > after)
+  const goneKeys = knowsAll ? keysIn(state.gone, query) : []
+  const gone = entriesOf(state.gone, goneKeys).filter(([, version]) => version > after)
   if (knowsAll && changed.length === 0 && gone.length === 0) return undefined
   const { entries, isAll } = page(changed)
   return {
     after: isAll ? revision : entries.at(-1)!.version,
     entries,
     gone,
-    keys: knowsAll ? undefined : keysIn(state.entries, query),
+    keys: knowsAll ? undefined : keys,
     revision,
   }
 }
@@ -155,10 +166,10 @@ function keysIn(table: ReadonlyMap<string, unknown>, query: ShardQuery): string[
   return keys
 }
 
-const entriesIn = <Value>(
+const entriesOf = <Value>(
   table: ReadonlyMap<string, Value>,
-  query: ShardQuery,
-): (readonly [string, Value])[] => keysIn(table, query).map((key) => [key, table.get(key)!])
+  keys: readonly string[],
+): (readonly [string, Value])[] => keys.map((key) => [key, table.get(key)!])
 
 /** The oldest changes, as many as fit into one answer. */
 function page(changed: readonly (readonly [string, KvShardEntry])[]) {
