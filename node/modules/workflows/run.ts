@@ -19,7 +19,7 @@
 // So "charge" has run once and "ship" twice, but the calls that "ship" has made to other actors take effect once.
 //
 // Each record comes from one `#turn`, which is the place to start reading. It takes its turn among the actor's calls, gives
-// the code the stored outcomes (`#replay`), settles one name (`#endNames`), lets the code reach its next ones, and notes
+// the code the stored outcomes (`#replay`), settles names (`#endNames`), lets the code reach its next ones, and notes
 // that they begin (`#begin`). The function of a step runs between the turns (attempt.ts), so it holds up no call.
 //
 // - [outcome-is-final] A name that has an outcome never runs again. Later runs get the outcomes in their original order.
@@ -92,6 +92,9 @@ import { headIn, MAX_NAMES, MAX_RESULT_BYTES, storeHead, storeSteps, workflowsIn
 import { checkRunnable, endOf, WorkflowsDraft } from './workflows-draft.ts'
 
 const KEPT_ERRORS = 5
+/** The code gets the outcomes of one turn one by one, while the actor's calls wait. */
+const MOST_TOGETHER = 32
+const TOGETHER_BYTES = 64 * 1024
 const NO_ARGUMENTS = encode([])
 
 /** A name for which the code waits. */
@@ -548,11 +551,17 @@ export class WorkflowRun {
       const stored = this.#stored(open)
       return stored?.end && !withheld?.has(stored) && !this.#waitsForBranches(open) ? stored.end : undefined
     }
-    const tickOf = (open: AwaitedName): number => outcomeOf(open)?.tick ?? Infinity
-    while (this.#open.size > 0) {
-      const first = [...this.#open].reduce((a, b) => (tickOf(b) < tickOf(a) ? b : a))
-      const end = outcomeOf(first)
-      if (end === undefined) break
+    for (;;) {
+      let first: AwaitedName | undefined
+      let end: StepEnd | undefined
+      for (const open of this.#open) {
+        if (open.attempt !== undefined) continue
+        const outcome = outcomeOf(open)
+        if (outcome === undefined || outcome.tick >= (end?.tick ?? Infinity)) continue
+        first = open
+        end = outcome
+      }
+      if (first === undefined || end === undefined) break
       this.#open.delete(first)
       first.slot?.free()
       if (this.#hasFailed) continue // The code of a failed workflow must not go on [bug-is-no-outcome].
@@ -602,13 +611,17 @@ export class WorkflowRun {
     this.#mayRequest = false
   }
 
-  /** Ends the first name that can end now, or all names of one cancelled branch. */
+  /** Ends the first name that can end now, steps that have succeeded together, or all names of one cancelled branch. */
   async #endNames(): Promise<void> {
     const cancelled = this.#wanted().filter(
       (open) => this.#isCancelled(open) && this.#stored(open)?.end === undefined,
     )
     for (const { attempt, request } of cancelled) attempt?.cancel(this.#cancellationAt(request.name))
-    const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
+    const allEnded = [...this.#open].filter(({ attempt }) => attempt?.ending !== undefined)
+    const together = this.#succeededTogether(allEnded)
+    for (const open of together) this.#attemptEnded(open, open.attempt!.ending!)
+    if (together.length > 0) return
+    const [ended] = allEnded
     if (ended?.attempt?.hasUpdates) return this.wake() // The attempt's updates must be stored before its outcome.
     if (ended !== undefined) return this.#attemptEnded(ended, this.#withOpenWrites(ended.attempt!)) // [cancellation-keeps-results]
     for (const names of Map.groupBy(cancelled, ({ branch }) => this.#cancelledWith(branch)).values()) {
@@ -620,6 +633,24 @@ export class WorkflowRun {
       (open) => !this.#isCancelled(open) && this.#stored(open)?.end === undefined,
     )
     for (const open of others) if (this.#isOver || (await this.#tryToEnd(open))) return
+  }
+
+  /**
+   * The first of `ended` whose attempts leave nothing but a result, as far as one record may have those. A turn looks at all open
+   * names, so a turn for each step of a wide `flow.all` would take quadratic time.
+   */
+  #succeededTogether(ended: readonly AwaitedName[]): readonly AwaitedName[] {
+    const { resultBytes } = workflowsIn(this.#parts.log.taskQueue)
+    let roomBytes = Math.min(TOGETHER_BYTES, MAX_RESULT_BYTES - resultBytes)
+    const together: AwaitedName[] = []
+    for (const open of ended.slice(0, MOST_TOGETHER)) {
+      const { ending, hasUpdates, openWrites } = open.attempt!
+      if (hasUpdates || openWrites !== undefined || !('result' in ending!)) break
+      roomBytes -= ending.result.length
+      if (roomBytes < 0) break
+      together.push(open)
+    }
+    return together
   }
 
   /** Whether a cancellation of the workflow, or the loss of a race, reaches this name [cancellation-keeps-results]. */
