@@ -26,7 +26,8 @@ export interface Stage {
   time(name: string, items: number, work: () => unknown, yardstick?: Yardstick): Promise<void>
   /** Adds a row with the time of one call, of `count` that run in turn. */
   repeat(name: string, count: number, call: (n: number) => unknown, yardstick?: Yardstick): Promise<void>
-  restart(): Promise<void>
+  /** `release` has classes that replace those of the scene. */
+  restart(release?: ActorClasses): Promise<void>
 }
 
 /** What a row is held against. */

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNode, type MeshNode } from 'actor-mesh'
+import { type ActorClasses, createNode, type MeshNode } from 'actor-mesh'
 import { each } from '../harness/drive.ts'
 import { descendantsUs } from '../harness/processor.ts'
 import { Tally } from './floors.ts'
@@ -10,10 +10,10 @@ import { Inputs } from './inputs.ts'
 import { type Floor, type Scene, SILENT, type Stage, type Timing } from './scene.ts'
 
 export async function playAt(scene: Scene, size: number, seed: number, directory: string): Promise<Timing[]> {
-  const start = (): Promise<MeshNode> =>
+  const start = (release?: ActorClasses): Promise<MeshNode> =>
     createNode({
       dataDir: join(directory, 'data'),
-      actors: { Tally, ...scene.actors },
+      actors: { Tally, ...scene.actors, ...release },
       logger: SILENT,
       ...scene.options?.(size),
     })
@@ -41,9 +41,9 @@ export async function playAt(scene: Scene, size: number, seed: number, directory
     },
     repeat: (name, count, call, yardstick) =>
       stage.time(name, count, () => each(count, 1, async (n) => call(n)), yardstick),
-    async restart() {
+    async restart(release) {
       await node.leave()
-      node = await start()
+      node = await start(release)
     },
   }
   try {

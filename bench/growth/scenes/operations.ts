@@ -1,8 +1,8 @@
-// What operators do through the library: histories, backups, restores and imports.
+// What operators do through the library: histories, backups, restores, imports and migrations.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { createNode, restoreMesh } from 'actor-mesh'
+import { Actor, createNode, restoreMesh } from 'actor-mesh'
 import { each } from '../../harness/drive.ts'
 import { MANY_CHANGES, Tally } from '../floors.ts'
 import { MANY, type Scene, SILENT } from '../scene.ts'
@@ -63,4 +63,40 @@ const backups: Scene = {
   },
 }
 
-export const operations = [history, backups]
+class Price extends Actor {
+  override state = { amount: 0, text: '' }
+  set(amount: number, text: string): void {
+    this.state = { amount, text }
+  }
+  amount(): number {
+    return this.state.amount
+  }
+}
+
+class PriceInCents extends Price {
+  static readonly actorName = 'Price'
+  static readonly version = 1
+  static migrate({ amount, text }: Price['state']): Price['state'] {
+    return { amount: 100 * amount, text }
+  }
+}
+
+const migration: Scene = {
+  name: 'migration',
+  size: 400,
+  actors: { Price },
+  async play(stage) {
+    const { size, inputs, time } = stage
+    const names = inputs.ids(size)
+    await each(size, MANY, (n) => stage.node.actor(Price, names[n]!).set(n, inputs.text()))
+    // A migration begins by itself, so the row has to include the restart.
+    const deploy = async () => {
+      await stage.restart({ Price: PriceInCents })
+      assert.equal((await stage.node.admin.actors.migrate('Price')).converted, size)
+    }
+    await time('a restart and a migration, for each state', size, deploy, MANY_CHANGES)
+    assert.equal(await stage.node.actor(PriceInCents, names.at(-1)!).amount(), 100 * (size - 1))
+  },
+}
+
+export const operations = [history, backups, migration]

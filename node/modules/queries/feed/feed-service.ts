@@ -80,6 +80,8 @@ const SMALL_BYTES = 16 * 1024
 const ANSWER_BYTES = 4 * 1024 * 1024
 /** Background work loads fewer states at a time, because calls wait behind these loads. */
 const BACKGROUND_LOADS = 8
+/** That without calls. The conversions of such a wave share a few blocks of the journal. */
+const IDLE_LOADS = 128
 /** A tail waits only this long for its states, or its reader would time out. The reader then asks for them with `STATES`. */
 const TAIL_STATES_MS = 500
 /** Loading a state costs as much as indexing this many actors. */
@@ -298,7 +300,7 @@ export class FeedService {
       const type = typeOfActor(asked.actors[0]![0])
       const expected = this.#expected.get(type) ?? ANSWER_BYTES
       const fitting = Math.min(
-        asked.isBackground ? BACKGROUND_LOADS : Number.POSITIVE_INFINITY,
+        asked.isBackground ? this.#backgroundLoads : Number.POSITIVE_INFINITY,
         Math.floor((ANSWER_BYTES - total) / expected),
       )
       if (fitting < 1 && found.length > 0) break
@@ -325,6 +327,10 @@ export class FeedService {
       }
     }
     return found
+  }
+
+  get #backgroundLoads(): number {
+    return this.#parts.mesh.background.hasCalls ? BACKGROUND_LOADS : IDLE_LOADS
   }
 
   /** The states of the wave's actors, with null for those that are left out. */
@@ -371,7 +377,7 @@ export class FeedService {
   async #loadMissing(wave: Wave, missing: MissingState[], loaded: (Latest | null)[]): Promise<void> {
     const { mesh, pause } = this.#parts
     const { actors, expected, isBackground, isFirstPass, left } = wave
-    const most = isBackground ? BACKGROUND_LOADS : isBulk(wave) ? NAMES_PER_BATCH : LOADS_AT_A_TIME
+    const most = isBackground ? this.#backgroundLoads : isBulk(wave) ? NAMES_PER_BATCH : LOADS_AT_A_TIME
     const load = async ({ n, found }: MissingState): Promise<void> => {
       const [key, epoch] = actors[n]!
       loaded[n] = await this.#lookUp(key, epoch, wave, found)
