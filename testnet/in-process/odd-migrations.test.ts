@@ -113,9 +113,12 @@ test('an old state without a host stops no index and no feed, and is converted w
 
 describe.each(['migrate', 'downgrade'])('a %s', (deadly) => {
   /** The host ends up to that many times while it converts one actor. Resolves with the unfit ones. */
-  async function convert(mostCrashes: number) {
+  async function convert(mostCrashes: number, others = 1) {
     const { mesh, deploy } = await stage(Owned)
-    for (const name of ['ada', 'odd', 'zoe']) await mesh.actor(Owned, name, name).touch()
+    for (const prefix of ['ada', 'odd', 'zoe']) {
+      const names = prefix === 'odd' ? [prefix] : Array.from({ length: others }, (_, n) => prefix + n)
+      await Promise.all(names.map((name) => mesh.actor(Owned, name, name).touch()))
+    }
     await mesh.advance('1 minute')
     let crashed: Promise<void> | undefined
     let crashes = 0
@@ -143,8 +146,8 @@ describe.each(['migrate', 'downgrade'])('a %s', (deadly) => {
     return (await mesh.node.admin.actors.migrate('Account')).unfit
   }
 
-  test('that ends its host costs one actor', async () => {
-    expect(await convert(Number.POSITIVE_INFINITY)).toMatchObject([
+  test.each([1, 80])('that ends its host costs one actor, with %i on each side', async (others) => {
+    expect(await convert(Number.POSITIVE_INFINITY, others)).toMatchObject([
       { actor: 'Account/odd', why: expect.stringContaining('quarantined') },
     ])
   })

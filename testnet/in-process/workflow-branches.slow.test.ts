@@ -314,3 +314,17 @@ describe('[retry-keeps-handled-errors]', () => {
     expect([(await retry()).open.length, world.toSorted().join()]).toEqual([failures, done])
   })
 })
+
+test('steps that end together share records, and a later run gets their results', async () => {
+  const names = Array.from({ length: 100 }, (_, n) => `step ${n}`)
+  const { mesh, after } = await begin(async (flow, desk) => {
+    const results = await flow.all(names.map((name) => () => does(flow, name)))
+    await flow.sleep('pause', HOUR)
+    await note(flow, desk, 'results', results)
+  })
+  const { records } = await mesh.node.admin.actors.history(Desk, 'a', { limit: 1 })
+  expect(records[0]!.record).toBeLessThan(names.length / 4)
+  await mesh.deploy({ actors: { Desk } })
+  expect(await after('2h')).toMatchObject({ notes: [names.map((name) => world.indexOf(name) + 1)], open: [] })
+  expect(world.length).toBe(names.length)
+})
