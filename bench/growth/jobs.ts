@@ -4,32 +4,27 @@ import { join } from 'node:path'
 import { each } from '../harness/drive.ts'
 import { Tally } from './floors.ts'
 import { LARGER, type Scene } from './scene.ts'
-import { commands } from './scenes/commands.ts'
-import { computing } from './scenes/computing.ts'
-import { gateway } from './scenes/gateway.ts'
-import { live } from './scenes/live.ts'
-import { messages } from './scenes/messages.ts'
-import { operations } from './scenes/operations.ts'
-import { queries } from './scenes/queries.ts'
-import { scans } from './scenes/scans.ts'
-import { states } from './scenes/states.ts'
-import { transactions } from './scenes/transactions.ts'
-import { workflows } from './scenes/workflows.ts'
 import { playAt } from './stage.ts'
 
-const SCENES: readonly Scene[] = [
-  ...states,
-  ...scans,
-  ...messages,
-  ...transactions,
-  ...workflows,
-  ...queries,
-  ...live,
-  ...computing,
-  ...operations,
-  ...gateway,
-  ...commands,
-]
+/** Loads a file only when it gets there. The last two import pools, which a checkout of 0.6 in `--beside` lacks. */
+async function* scenes(): AsyncGenerator<Scene> {
+  yield* (await import('./scenes/states.ts')).states
+  yield* (await import('./scenes/scans.ts')).scans
+  yield* (await import('./scenes/messages.ts')).messages
+  yield* (await import('./scenes/transactions.ts')).transactions
+  yield* (await import('./scenes/workflows.ts')).workflows
+  yield* (await import('./scenes/queries.ts')).queries
+  yield* (await import('./scenes/live.ts')).live
+  yield* (await import('./scenes/operations.ts')).operations
+  yield* (await import('./scenes/gateway.ts')).gateway
+  yield* (await import('./scenes/computing.ts')).computing
+  yield* (await import('./scenes/commands.ts')).commands
+}
+
+async function sceneNamed(name: string): Promise<Scene> {
+  for await (const scene of scenes()) if (scene.name === name) return scene
+  throw new Error(`there is no scene ${name}`)
+}
 
 /** Plain calls get compiled for some thousand calls, in threads whose time would count. */
 const WARM_UP: Scene = {
@@ -42,11 +37,15 @@ const WARM_UP: Scene = {
 }
 let isWarm = false
 
-export const names = (): string[] => SCENES.map(({ name }) => name)
+export async function names(): Promise<string[]> {
+  const all: string[] = []
+  for await (const { name } of scenes()) all.push(name)
+  return all
+}
 
 /** The small size comes last, when the code is warmest. Otherwise its time for compiling would hide growth. */
 export async function play(job: { scene: string; seed: number; directory: string }) {
-  const scene = SCENES.find(({ name }) => name === job.scene)!
+  const scene = await sceneNamed(job.scene)
   const at = (name: string, size: number) => playAt(scene, size, job.seed, join(job.directory, name))
   if (!isWarm) await playAt(WARM_UP, WARM_UP.size, job.seed, join(job.directory, 'calls'))
   isWarm = true
