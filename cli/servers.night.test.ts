@@ -77,7 +77,7 @@ test('[replicas-are-declared]: scripts with the settings of three servers neithe
     start({ ...shared, listen: ['127.0.0.1:0'] }),
     start({ ...shared, host: false, keep: false }),
   ])
-  await succeeds(a!, 'wait --for members=4,replicas-ok')
+  await succeeds(a!, 'wait --for members=3,replicas-ok')
   await c!.leave()
   for (const script of scripts) await add(script)
   expect([withDuties(a!), a!.admin.status().registryReplicas]).toEqual([['a', 'b', 'c'], 3])
