@@ -34,10 +34,7 @@ async function work(tarballs: Tarballs): Promise<void> {
     const project = mkdtempSync(join(folder, 'trial-'))
     const error = await attempt(setup, tarballs, project).catch((error: Error) => error)
     rmSync(project, { recursive: true, maxRetries: 5 })
-    rows.set(
-      setup.name,
-      rowOf(setup, error === undefined, setup.platform ? [] : [`node@${process.versions.node}`]),
-    )
+    rows.set(setup.name, rowOf(setup, error === undefined))
     process.stdout.write(error ? `FAILED ${setup.name}: ${error.message}\n` : `ok     ${setup.name}\n`)
     if (error) process.exitCode = 1
   }

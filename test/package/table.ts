@@ -1,23 +1,19 @@
-// The table in docs/reference/compatibility.md.
+// The table in docs/reference/compatibility.md, and the line of versions below it.
 
 import type { Setup } from './trial.ts'
 
 const TABLE = /^\| setup \|.*\n(?:\|.*\n)*/m
+const VERSIONS = /^Versions: (.*)\.$/m
+
+const toolsOf = ({ tools = [] }: Setup): string[] => tools.map((tool) => tool.replace(/(?<=.)@/, ' '))
 
 const lineOf = (cells: readonly string[]): string =>
   `|${cells.map((cell) => (cell === '' ? ' ' : ` ${cell} `)).join('|')}|\n`
 
-/** `asClaimed`: it worked, or was refused with its sentence. `usual`: the versions that apply if a setup names none. */
-export function rowOf(
-  { name, tools = [], refusal, note = '' }: Setup,
-  asClaimed: boolean,
-  usual: readonly string[],
-): string {
-  const nameOf = (tool: string): string => tool.slice(0, tool.lastIndexOf('@'))
-  const versions = [...tools, ...usual.filter((each) => !tools.map(nameOf).includes(nameOf(each)))]
+/** `asClaimed`: it worked, or was refused with its sentence. */
+export function rowOf({ name, refusal, note = '' }: Setup, asClaimed: boolean): string {
   const claim = refusal === undefined ? 'works' : `**no**: “${refusal} …”`
-  const list = versions.map((tool) => tool.replace(/(?<=.)@/, ' ')).join(', ')
-  return lineOf([name, asClaimed ? claim : '**fails**', note, list])
+  return lineOf([name, asClaimed ? claim : '**fails**', note])
 }
 
 /** `rows`: by the names of the setups that were tried. The others keep the rows that they have. */
@@ -26,14 +22,23 @@ export function withRows(
   setups: readonly Setup[],
   rows: ReadonlyMap<string, string>,
 ): string {
-  return document.replace(TABLE, (table) => {
+  const withTable = document.replace(TABLE, (table) => {
     const [head, rule, ...before] = table.split(/(?<=\n)/)
     const all = setups.map(
       ({ name }) =>
         rows.get(name) ??
         before.find((row) => row.startsWith(`| ${name} |`)) ??
-        lineOf([name, 'not tried', '', '']),
+        lineOf([name, 'not tried', '']),
     )
     return [head, rule, ...all].join('')
+  })
+  return withTable.replace(VERSIONS, (_line, listed: string) => {
+    // A setup that was not tried now keeps only the versions with which it was tried before.
+    const before = listed.split(', ')
+    const tools = setups.flatMap((setup) =>
+      toolsOf(setup).filter((tool) => rows.has(setup.name) || before.includes(tool)),
+    )
+    const versions = new Set([...tools, `node ${process.versions.node}`].toSorted())
+    return `Versions: ${[...versions].join(', ')}.`
   })
 }
