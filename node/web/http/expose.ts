@@ -53,7 +53,7 @@ type ConnectOption<Types extends ConnectionTypes, User> = [User] extends [Types[
   : 'no connections, because the result of user() does not fit the user of this class'
 
 export interface ExposeOptions<User, Methods, Method extends string, Messages = MessageSchema> {
-  /** Runs before each call, watch and connection, and again for those that last: at a `recheck`, and every ten minutes. Only `true` allows. */
+  /** Runs before each call, watch and connection, and again for those that last: at a `recheck`, and every `limits.renewMs`. Only `true` allows. */
   readonly allow: (user: User, access: Access<Method>, node: MeshNode) => boolean | Promise<boolean>
   /** The methods that clients may call, each with a Standard Schema for each argument. Reads can be watched. */
   readonly methods: Methods
