@@ -7,10 +7,13 @@
 // - [both-ends-remember-alike] The sender alone decides what both ends remember, and these frames arrive in their order. So a value is
 //   never missing, nothing is asked for again, and no call overtakes another.
 // - [only-equal-bytes-are-repeats] The sender compares all bytes, so an array that has changed since the last call is a new value.
-//   That takes a sixth of the time of a hash.
+//   That takes a sixth of the time of a hash, and an array's identity would miss a change in place.
 // - [remembered-frames-are-bounded] Each end has at most MOST_FRAMES frames with `mostBytes` in all, each for REMEMBERED_MS.
 //
 // A remembered frame is no copy: each end holds the buffer that its calls use anyway (shared-buffers.ts).
+// These frames are never stored or passed on, so a link uses them as soon as its other end reads them, also before finalization.
+//
+// `put` and `get`, as in Ray, would give apps one more lifetime to manage, and a stored value would need replicas to survive a crash.
 
 import { Buffer } from 'node:buffer'
 import { bytesIn } from '../mesh/large-messages.ts'

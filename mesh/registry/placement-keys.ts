@@ -6,6 +6,11 @@
 //     Member/acme:ada    ─▶  Member shard 7  ├ group 7
 //     Member/acme:bob    ─▶  Member shard 7  ┘
 //
+// The key is a part of the name, and the registry has the separator, so a caller without the class, a backup and a command all
+// find an actor's shard. A function of the name or the state could not be stored, and two releases would disagree on an owner.
+// Each type keeps its own shards, because versions, replicas and migrations go by type: one shard for all types of a key could
+// go only to a host that has every class, in a version that reads all states.
+//
 // - [group-moves-together] A move of one shard takes along the shards of its group at the same owner, if they can live at the
 //   target. A shard without an owner follows its group (head/owner-plan.ts), and the balancer reunites a group that was split.
 //   No promise depends on that: each shard has its own epoch and hand-over, and calls between the parts merely take a hop.

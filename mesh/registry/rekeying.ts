@@ -1,4 +1,4 @@
-// How a type that has actors gets, changes or loses its placement key (ADR 0114). Every name then belongs to another shard, and
+// How a type that has actors gets, changes or loses its placement key (placement-keys.ts). Every name then belongs to another shard, and
 // its records lie in the segments of its former one. So each new shard *inherits* the segments of all former shards. The head
 // takes these steps, which all follow from the registry:
 //
@@ -11,6 +11,8 @@
 // The union of the segments still gives each name its newest record: its epochs rise, whatever its shard is, and a lookup takes
 // the highest. The danger is a name that has ended. Suppose that shard 1 has dropped the tombstone of Ada, after it has left
 // journal 7 with her last state. Shard 2 still lists journal 7. In the union, Ada would be alive again.
+//
+// Segments that name their former shard would save the copy, but every reader of segments would have to know all former keys.
 //
 // - [rekeying-keeps-tombstones] From `begin` on, no tombstone of the type is dropped. A host that has not heard of `begin` has
 //   no segment in a later journal.
