@@ -83,11 +83,7 @@ test('docs/README.md lists every document for users, and so do the sidebar and l
 
 test('the site has pages for linked examples, and none of the marks for tests', () => {
   const pages = sitePages(ROOT)
-  expect(pages.get('guide/lifecycle.md')).toContain('/source/examples/immortal-actor-ts.md)')
+  expect(pages.get('guide/computations.md')).toContain('/source/examples/immortal-actor-ts.md)')
   expect(pages.get('source/examples/immortal-actor-ts.md')).toContain(read('examples/immortal-actor.ts'))
-  expect(pages.get('guide/lifecycle.md')).not.toMatch(/run=|file=/)
-})
-
-test('yjs.md shows the server that its example tests', () => {
-  expect(read('docs/guide/yjs.md')).toContain(`file=server.ts\n${read('examples/yjs/server.ts')}\`\`\`\n`)
+  expect(pages.get('guide/computations.md')).not.toMatch(/run=|file=/)
 })

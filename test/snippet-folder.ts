@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, posix, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, onTestFinished } from 'vitest'
-import { snippetsOf } from './snippets.ts'
+import { PACKAGES, snippetsOf } from './snippets.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
@@ -73,9 +73,14 @@ function emptyDirectory(): string {
   return directory
 }
 
+const SOURCE_URLS = Object.entries(PACKAGES).map(([name, path]) => [
+  name,
+  new URL(`../${path}`, import.meta.url).href,
+])
+
 /** Some programs import examples, which would get the classes of another copy from dist/. */
 const EXAMPLES_USE_SOURCES = `process.getBuiltinModule('module').registerHooks({
-  resolve: (name, context, next) => next(name === 'actor-mesh' ? '${new URL('../node/index.ts', import.meta.url)}' : name, context),
+  resolve: (name, context, next) => next(new Map(${JSON.stringify(SOURCE_URLS)}).get(name) ?? name, context),
 })`
 
 export function failureOfProgram({ main }: WrittenProgram): Promise<string> {

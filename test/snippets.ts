@@ -38,7 +38,8 @@ interface Block {
   readonly lines: readonly string[]
 }
 
-const PACKAGES: Readonly<Record<string, string>> = {
+/** The source file of each entry that documents import. */
+export const PACKAGES: Readonly<Record<string, string>> = {
   'actor-mesh': 'node/index.ts',
   'actor-mesh/test': 'testnet/in-process/index.ts',
   'actor-mesh/testnet': 'testnet/index.ts',
