@@ -78,7 +78,11 @@ const init = (args: string, settings: Readonly<Record<string, string>> = {}) =>
   })
 
 test('the starter asks the registry only for packages that we test, and never for ours', () => {
-  expect(packagesOf(ROOT)).toMatchObject(packagesOf(join(ROOT, 'starter')))
+  const tested = packagesOf(ROOT)
+  for (const [name, wanted] of Object.entries(packagesOf(join(ROOT, 'starter')))) {
+    const major = /^\^(\d+)\./.exec(wanted)?.[1] // A range lets Yarn pass over a release that is not a day old.
+    expect(major ? tested[name]?.split('.')[0] : tested[name], name).toBe(major ?? wanted)
+  }
 })
 
 test('a new app starts, ends at a signal, and passes its own test', LONG, async () => {
