@@ -80,6 +80,11 @@ function settingOf(
       if (operator === '+') return isSet ? expanded(word) : ''
       if (isSet) return found
       if (operator === '-') return expanded(word)
+      if (waiting.includes(other))
+        throw wrongEntry(
+          place,
+          `${name} depends on itself, and a setting cannot use the value that it replaces. Write the whole value, or give that part another name. ${KEEP_DOLLAR}`,
+        )
       // What follows a bare $ may be the rest of a password.
       const unset = braced === undefined ? 'a $ before a name that' : `\${${braced}}, which`
       throw wrongEntry(
