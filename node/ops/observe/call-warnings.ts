@@ -90,7 +90,7 @@ export class CallWarnings {
     const others = waiting === 0 ? '' : `, and ${calls(waiting)} for it`
     const help =
       awaits === undefined
-        ? `If it hangs, "${commandLine('mesh actors restart --force', [actor])}" ends it: the actor resumes from its last change`
+        ? `If it hangs, "${commandLine('mesh actors restart --force', [actor])}" interrupts it, and it runs again from the actor's last change`
         : `It waits for an answer of ${awaits}`
     return {
       key: `long ${method}`,

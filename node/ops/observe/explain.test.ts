@@ -91,8 +91,18 @@ test('the last actor of a chain has the cause, and the advice is about that one'
     'Cart/b is busy: ship has been running for 12 s, called by two.',
   ])
   expect(advice).toEqual([
-    'If ship hangs, "mesh actors restart --force Cart/b" ends it. The actor resumes from its last change.',
+    expect.stringMatching(
+      /^If ship hangs, "mesh actors restart --force Cart\/b" interrupts it\. It then runs again/,
+    ),
   ])
+})
+
+test('no restart is advised for a method that waits for an actor which does not answer', () => {
+  const asking = seen('a', runs('ask', 'Cart/b'))
+  const loading = seen('b', { calls: { ...IDLE, waiting: 1, waitingMs: 12_000, isStarting: true } })
+  expect(explain(known([asking, loading])).advice).toEqual([])
+  expect(explain(known([asking, seen('b', runs('ask', 'Cart/a')), asking])).advice).toEqual([])
+  expect(explain(known([asking, seen('b')])).advice).toEqual([expect.stringContaining('--force Cart/a')])
 })
 
 test('a computation is told with its last checkpoint, and not as a hang', () => {

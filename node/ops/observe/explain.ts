@@ -73,6 +73,8 @@ interface Answering {
   readonly answers: boolean
   readonly sentence: string
   readonly advice?: string
+  /** The advice takes the running method itself for the cause. */
+  readonly mayHang?: boolean
 }
 
 export function explain(known: ActorEvidence): ActorExplained {
@@ -84,7 +86,11 @@ export function explain(known: ActorEvidence): ActorExplained {
   const circle = isCircle
     ? ['They wait for each other. The mesh refuses one of these calls, so that the others can continue.']
     : []
-  const root = behind.findLast(({ advice }) => advice !== undefined) ?? first
+  // A method that waits for an actor which does not answer would only wait again after a restart.
+  const root = [first, ...behind].findLast(
+    ({ advice, mayHang }, n) =>
+      advice !== undefined && !(mayHang && (isCircle || behind[n]?.answers === false)),
+  )
   return {
     type: status.type,
     name: status.name,
@@ -101,7 +107,7 @@ export function explain(known: ActorEvidence): ActorExplained {
       ...history(self!, known),
     ],
     advice: [
-      ...(root.advice ? [root.advice] : []),
+      ...(root?.advice ? [root.advice] : []),
       ...(known.deadLetters.length > 0 ? [RETRY_OR_DROP] : []),
       ...(known.isPaused ? ['If the mesh is meant to work by itself, run "mesh resume".'] : []),
       ...(known.isDevelopment ? [] : moreReplicas(self!, known)),
@@ -237,12 +243,13 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
       ? ` It has begun again from a checkpoint ${count(checkpoints.count, 'time', 'times')}, last ${roughly(checkpoints.agoMs)} ago.`
       : ''
     const wait = waitsFor.length === 0 ? '' : ` It waits for an answer from ${some(waitsFor)}.`
-    return no(
+    const found = no(
       `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${saved}${wait}${crowd}`,
       isComputing
         ? `${method} is a computation, so other writes wait for it. To stop it, cancel its call. "${commandLine('mesh actors restart', [key])}" also stops it, at its next checkpoint. With --force, it would run again.${checkpoints ? ' If it never ends, check that its loop keeps its position in this.state.' : ''}`
-        : `If ${method} hangs, "${commandLine('mesh actors restart --force', [key])}" ends it. The actor resumes from its last change.`,
+        : `If ${method} hangs, "${commandLine('mesh actors restart --force', [key])}" interrupts it. It then runs again from the actor's last change, and may repeat its effects outside the mesh.`,
     )
+    return { ...found, mayHang: !isComputing }
   }
   if (waiting > 0 && waitingMs >= LONG_MS)
     return calls?.isStarting === true
