@@ -36,7 +36,12 @@ const picky = (email: string): string => {
 const outcomeOf = (call: Promise<unknown>): Promise<unknown> => call.catch(({ code }: MeshError) => code)
 
 async function stage(peers: number, emails: Readonly<Record<string, string>>, first = {}) {
-  const mesh = await createTestMesh({ peers, actors: { User: release(first) }, log: () => {} })
+  const logged: string[] = []
+  const mesh = await createTestMesh({
+    peers,
+    actors: { User: release(first) },
+    log: (line) => logged.push(line),
+  })
   onTestFinished(() => mesh.close())
   const call = (name: string, method: string, ...args: string[]) =>
     outcomeOf(mesh.node.call('User', name, method, args))
@@ -48,7 +53,7 @@ async function stage(peers: number, emails: Readonly<Record<string, string>>, fi
   }
   for (const [name, email] of Object.entries({ x: 'x', y: 'y', z: 'z', ...emails }))
     await call(name, 'set', email)
-  return { mesh, call, deploy, emails: (name = 'email') => mesh.node.index('User', name) }
+  return { mesh, logged, call, deploy, emails: (name = 'email') => mesh.node.index('User', name) }
 }
 
 test.each([
@@ -174,6 +179,14 @@ test.each([3, 300])(
     expect(await emails().status()).toMatchObject({ ready: true, failed: 4 })
   },
 )
+
+test('the log warns of a value that is taken, and not of a claim that is under way', async () => {
+  const { deploy, logged } = await stage(3, { ada: 'ada', eve: 'Ada', bob: 'Bob', cy: 'Cy' })
+  await deploy(migrating(lower))
+  const warnings = logged.filter((line) => line.includes('keeps the last rows'))
+  expect(warnings).not.toEqual([])
+  for (const line of warnings) expect(line).toMatch(/eve.*another User has/)
+})
 
 test('a migration swaps values if the index gets a new name', async () => {
   const { call, deploy, emails } = await stage(3, { ada: 'a', bob: 'b' })

@@ -65,7 +65,10 @@ import { type UnsentAnswer, UnsentAnswers } from './unsent-answers.ts'
 
 /** How long an index waits for a conversion that claims unique values [conversion-claims-values]. */
 const CLAIM_MS = 250
-const CLAIMING: Conversion = { why: 'its conversion has not got its unique values', isSuspected: false }
+export const CLAIMING = {
+  why: 'its conversion has not got its unique values',
+  isSuspected: false,
+} satisfies Conversion
 
 /** Decoding the headers in this many bytes or blocks takes a few milliseconds. */
 const SCAN_BYTES = 512 * 1024

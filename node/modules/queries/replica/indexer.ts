@@ -13,7 +13,7 @@ import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Backoff, Signal, sleep, within } from '../../../ports/timing.ts'
 import { ChangeFeed } from '../feed/change-feed.ts'
 import type { FeedCursor } from '../feed/cursor.ts'
-import { decodeState } from '../feed/feed-service.ts'
+import { CLAIMING, decodeState } from '../feed/feed-service.ts'
 import type { Content, Latest } from '../feed/states-answer.ts'
 import { ANSWER_MS, type QueryParts, RETRY_MS } from '../parts.ts'
 import type { Selection } from '../query-requests.ts'
@@ -66,6 +66,8 @@ export interface IndexReplica extends Verified {
   arbiter?: Arbiter
   /** The number of duplicates about which the log has warned. */
   reported?: number
+  /** The log has named one of the actors whose rows cannot be made at present. */
+  hasWarned?: boolean
   /** The first actor whose rows cannot be made, with the reason. */
   failure?: readonly [name: string, why: string] | undefined
 }
@@ -495,7 +497,8 @@ export class Indexer {
     for (const [name] of updates) this.#changedMeanwhile?.add(name)
     this.#savedAt = clock.now()
     if (this.#replicas.some((each) => each.stored.doubled || each.reported)) this.#init.doubled()
-    for (const [i, { waiters, info }] of this.#replicas.entries()) {
+    for (const [i, replica] of this.#replicas.entries()) {
+      const { waiters, info } = replica
       waiters.changed(applied[i]!)
       const wasIncomplete = failed[i]! > 0 // [incomplete-is-said]
       if (
@@ -503,12 +506,16 @@ export class Indexer {
         wasIncomplete !== failedIn(stored[i]!) > 0
       )
         waiters.wakeAll()
-      const [name, made] = updates.find(([, made]) => made?.[i]?.maker === FAILED) ?? []
-      if (failed[i] === 0 && made !== undefined)
-        logger.warn(
-          {},
-          `${info.title} keeps the last rows of ${JSON.stringify(name)} until that actor or its class changes: ${made[i]!.why}`,
-        )
+      // A claim ends by itself in a moment. If its value is taken, another update brings that reason.
+      const [name, made] =
+        updates.find(([, made]) => made?.[i]?.maker === FAILED && made[i].why !== CLAIMING.why) ?? []
+      if (!wasIncomplete) replica.hasWarned = false
+      if (replica.hasWarned || made === undefined) continue
+      replica.hasWarned = true
+      logger.warn(
+        {},
+        `${info.title} keeps the last rows of ${JSON.stringify(name)} until that actor or its class changes: ${made[i]!.why}`,
+      )
     }
     for (const replica of this.#replicas)
       if (replica.failure || failedIn(replica.stored) > 0) await this.#findFailure(replica)
