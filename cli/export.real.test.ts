@@ -109,17 +109,20 @@ test('an export counts the work that it leaves behind', async () => {
 test('an export has the present version of each state that can be migrated', async () => {
   const first = await stage()
   await first.account('ada').put(1)
+  await first.node.admin.actors.import('Account', { name: 'abe', version: 0, state: { cents: 2 }, args: [2] })
   await first.account('bob').put(-1)
   await first.node[CLOSE]()
   class Next extends Account {
     static readonly version = 1
-    static migrate({ cents }: Account['state']) {
+    static migrate({ cents }: Account['state'], _from: number, args: unknown[]) {
       if (cents < 0) throw new Error('no debts')
+      if (args.length > 0) args[0] = 100 * cents
       return { cents: 100 * cents }
     }
   }
   const { exported } = await stage(Next, first.dataDir)
   expect((await exported()).lines).toMatchObject([
+    { name: 'abe', version: 1, state: { cents: 200 }, args: [200] },
     { name: 'ada', version: 1, state: { cents: 100 } },
     { name: 'bob', version: 0, state: { cents: -1 } },
   ])

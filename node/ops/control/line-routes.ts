@@ -47,7 +47,7 @@ export const lineRoutes = (node: Pick<MeshNode, 'admin' | 'changes'>, exportOf: 
         type,
         after === undefined
           ? undefined
-          : { after, names: node.changes(type, { after, follow: false, signal }) },
+          : { after, changesAfter: (cursor) => node.changes(type, { after: cursor, follow: false, signal }) },
       ),
     (item) => ('leftBehind' in item ? item : lineOf(item)),
     taggedPieces,

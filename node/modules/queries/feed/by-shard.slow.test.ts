@@ -6,6 +6,7 @@ import { Actor } from '../../../api/actor.ts'
 import type { Change } from '../../../api/indexes.ts'
 import { JournalReader } from '../../../kernel/storage/read/journal-reader.ts'
 import { exportOf } from './export.ts'
+import { NameLists } from './shard-names.ts'
 
 class Account extends Actor {
   override state = { cents: 0 }
@@ -83,6 +84,35 @@ test('[exported-state-ends-in-moment]: an export has no later change, whether it
     await mesh.await(runtime.deleteActor('Account', NAMES[55]!))
   })
   expect(cents).toEqual(ONE_CENT_EACH)
+})
+
+test('[export-lists-its-moment]: an export that was cut short goes on with the deletions since, and none after its moment', async () => {
+  const { mesh, runtime } = await stage()
+  const { backups } = runtime.past
+  const [early, between, late] = NAMES as [string, string, string]
+  const changesIn = async (items: ReturnType<typeof exportOf>): Promise<readonly Change[]> => {
+    const changes: Change[] = []
+    for await (const item of items) if ('name' in item) changes.push(item)
+    return changes
+  }
+  const read = (items: ReturnType<typeof exportOf>) => mesh.await(changesIn(items))
+  await mesh.await(runtime.deleteActor('Account', early))
+  const [first] = await read(exportOf(backups, 'Account'))
+  await mesh.await(runtime.deleteActor('Account', between))
+  const changesAfter = (after: string) => runtime.queries.changes(Account, { after, follow: false })
+  const ask = NameLists.prototype.of
+  // A walk would meet this deletion, although its cut does not have it.
+  using _ = vi.spyOn(NameLists.prototype, 'of').mockImplementation(async function (
+    this: NameLists,
+    ...given
+  ) {
+    await runtime.deleteActor('Account', late)
+    return ask.apply(this, given)
+  })
+  const rest = await read(exportOf(backups, 'Account', { after: first!.cursor, changesAfter }))
+  expect(rest.map(({ name, state }) => [name, state])).toEqual(
+    NAMES.slice(1).map((name) => [name, name === between ? undefined : { cents: 1 }]),
+  )
 })
 
 test('an export counts the alarms of awake and sleeping actors', async () => {

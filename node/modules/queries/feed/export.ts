@@ -4,6 +4,8 @@
 // - [export-is-one-cut] All states are from the same moment, so each transaction among them is there whole or not at all.
 // - [export-cursor-comes-last] Only the last change has the cursor of that moment. The others have the one with which the export
 //   began, so an export that was cut short is continued without a gap.
+// - [export-lists-its-moment] After a cursor whose reader lacks some actors, the names come from the moment, and not from the feed.
+//   A first pass of the feed leaves out an actor that is deleted while it runs, although the moment has that actor.
 
 import { isTombstone } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
@@ -20,7 +22,7 @@ import type { PastParts } from '../../past/parts.ts'
 import { workflowsIn } from '../../workflows/workflow-table.ts'
 import type { ActorInBlock, JournalCut } from '../query-requests.ts'
 import { checkKnown } from './changes.ts'
-import { eraOf, NOTHING, offsetOf, textOfCursor } from './cursor.ts'
+import { cursorOf, eraOf, type FeedCursor, NOTHING, offsetOf, textOfCursor } from './cursor.ts'
 import { StatesInMemory } from './states-in-memory.ts'
 
 /** The stored work of actors, which their states do not include. */
@@ -41,36 +43,64 @@ export interface ExportEnd {
   readonly unreadable: readonly string[]
 }
 
-/** `names`: of the actors that have changed since the cursor `after`, up to the moment at least. */
+type ChangedNames = AsyncIterable<{ readonly name: string }>
+
 export interface ExportSince {
   readonly after: string
-  readonly names: AsyncIterable<{ readonly name: string }>
+  /** A finite pass of the change feed. */
+  readonly changesAfter: (cursor: string) => ChangedNames
+}
+
+/** The actors that an export looks at. */
+interface ExportScope {
+  readonly named: AsyncIterable<ActorBlocks>
+  /** Whether the reader may have a state of this deleted actor. */
+  readonly mayHave: (actor: ActorKey) => boolean
 }
 
 const LOCATED_AT_ONCE = 256
 
-/** With `since`, only the states that have changed. */
-export const exportOf = (
+/** With `since`, only the states that have changed. Throws BAD_INPUT. */
+export function exportOf(
   backups: Backups,
   type: string,
   since?: ExportSince,
-): AsyncIterable<Change | ExportEnd> =>
-  backups.export(type, (parts, present) => statesIn(parts, type, present, since))
+): AsyncIterable<Change | ExportEnd> {
+  const resumed = since && { ...since, cursor: cursorOf(since.after) }
+  return backups.export(type, (parts, present) => statesIn(parts, type, present, resumed))
+}
+
+type ResumedExport = ExportSince & { readonly cursor: FeedCursor }
+
+async function scopeOf(
+  present: PastActors,
+  type: string,
+  since: ResumedExport | undefined,
+): Promise<ExportScope> {
+  if (since && since.cursor.first === undefined)
+    return { named: located(present, type, since.changesAfter(since.after)), mayHave: () => true }
+  const changed = new Set<ActorKey>()
+  if (since?.cursor.first) {
+    const { era, first } = since.cursor
+    for await (const { name } of since.changesAfter(textOfCursor({ era, known: first, read: first })))
+      changed.add(actorKey(type, name))
+  }
+  const named = namesIn(present.journalsOf(type), { from: `${type}/`, to: `${type}0` }) // [export-lists-its-moment]
+  return { named, mayHave: (actor) => changed.has(actor) }
+}
 
 async function* statesIn(
   parts: PastParts,
   type: string,
   present: PastActors,
-  since: ExportSince | undefined,
+  since: ResumedExport | undefined,
 ): AsyncGenerator<Change | ExportEnd> {
   checkKnown(parts, type)
   const { moment } = present
   const era = eraOf(moment.registry, type)
   const cut = cutOf(moment, registryOf(parts.mesh))
   const cursor = since?.after ?? textOfCursor({ era, known: NOTHING, read: NOTHING, first: cut })
-  const named = since
-    ? located(present, type, since.names)
-    : namesIn(present.journalsOf(type), { from: `${type}/`, to: `${type}0` })
+  const { named, mayHave } = await scopeOf(present, type, since)
   const leftBehind = { alarms: 0, sends: 0, workflows: 0, calls: 0 }
   const unreadable: string[] = []
   let held: Change | undefined
@@ -87,7 +117,7 @@ async function* statesIn(
         if (found === undefined || found instanceof Error) continue
         if (!isTombstone(found)) count(leftBehind, found.taskQueue)
         if (found.absence === undefined) stored = found
-        else if (since === undefined) continue
+        else if (!mayHave(actor)) continue
       }
       if (held) yield held
       const { state, version, init, fields = [] } = stored ? await migrated(parts, actor, stored) : {}
@@ -115,15 +145,10 @@ function inLastBlock(present: PastActors, named: ActorBlocks): readonly ActorInB
 async function migrated(parts: PastParts, actor: ActorKey, found: StateAndInit): Promise<StateAndInit> {
   const info = parts.types.find(typeOfActor(actor))
   if (info === undefined || found.version > info.version || parts.shapes.fits(info, found)) return found
-  const current = await parts.shapes.preview(info, actor, found).catch(() => found)
-  return { ...current, init: found.init }
+  return parts.shapes.preview(info, actor, found).catch(() => found)
 }
 
-async function* located(
-  present: PastActors,
-  type: string,
-  names: ExportSince['names'],
-): AsyncGenerator<ActorBlocks> {
+async function* located(present: PastActors, type: string, names: ChangedNames): AsyncGenerator<ActorBlocks> {
   const actors: ActorKey[] = []
   for await (const { name } of names)
     if (actors.push(actorKey(type, name)) >= LOCATED_AT_ONCE) yield* await present.locate(actors.splice(0))
