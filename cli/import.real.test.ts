@@ -81,15 +81,26 @@ test('the last line of a name counts, a later line can free a value, and a bad l
     ...Array.from({ length: 140 }, (_, n) => lineOf(`u${n}`, `${n}@x`)),
     lineOf('ada', 'moved@x'),
     lineOf('thief', '0@x'),
-    '{"name":"old","state":{}}',
+    '{"name":"new","version":1,"state":{}}',
     '{"name":"gone","deleted":true}',
     '{"name":"never","deleted":true}',
   ]
   const { code, out, err } = await mesh(`import --replace Account ${fileWith(`${lines.join('\r\n')}\n\n`)}`)
   expect([code, out]).toEqual([14, 'imported 142 actors, deleted 1, 2 failed, skipped 1 (deleted already)\n'])
-  expect(err).toMatch(/^mesh: line 145, Account\/thief: .*\nmesh: line 146, Account\/old: "version" must/)
+  expect(err).toMatch(/^mesh: line 145, Account\/thief: .*\nmesh: line 146, Account\/new: .*version 1/)
   const emails = node.index(Account, 'email')
   expect([(await emails.get('a@x'))?.name, await emails.count()]).toEqual(['bob', 142])
+  const partly = await mesh('import Account', `{"name":"new","version":1,"state":{}}\n${lineOf('cy', 'c@x')}`)
+  expect(partly).toMatchObject({ code: 1, out: 'imported 1 actor, 1 failed\n' })
+})
+
+test('an empty input is fine, but not with a file in place of the type', async () => {
+  const { mesh } = await stage()
+  expect(await mesh('import Account')).toMatchObject({ code: 0, out: 'imported 0 actors\n' })
+  expect(await mesh('import accounts.jsonl')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('type first'),
+  })
 })
 
 test('an actor whose migration throws is repaired with a line of the old or the new version', async () => {
@@ -102,6 +113,7 @@ test('an actor whose migration throws is repaired with a line of the old or the 
   }
   const { node, mesh } = await stage({ dataDir: first.dataDir, actors: { Account: Next } })
   await expect(node.actor(Next, 'ada').with({ timeoutMs: 500 }).get()).rejects.toThrow()
+  for await (const _ of node.changes(Next, { follow: false })); // marks both states as skipped
   const [ada, bob] = [(await mesh('export Account/ada')).out, (await mesh('export Account/bob')).out]
   expect(JSON.parse(ada)).toMatchObject({ name: 'ada', version: 0, state: { data: null } })
   const repair = (line: string) => mesh(`import --replace Account ${fileWith(line)}`)
@@ -123,6 +135,10 @@ test.each([
   ['{"name":"a","version":0,"state":{"id":1234567890123456789}}', 'at state.id'],
   ['{"name":"a","version":0,"state":{"__proto__":{}}}', 'at state.__proto__'],
   ['{"name":"a","version":0}', '"deleted":true'],
+  ['{"name":"","version":0,"state":{}}', '"name":"…"'],
+  ['{"name":"a","state":{}}', '"version" must'],
+  ['{"name":"a","version":0,"state":"{}"}', '"state" must'],
+  ['{"name":"a","version":0,"state":{},"args":1}', '"args" must'],
   ['{"name":"a","version":0,"state":{},"arg":[]}', 'arg does not exist'],
   ['{"name":"a","version":0,"state":{"at":{"$date":"soon"}}}', '$date'],
   ['{"name":"a","version":0,"state":{"$price":1}}', '$$price'],

@@ -15,7 +15,7 @@ import { ControlError, type WireError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
-import { exitCodeOf } from './helpers/exit-codes.ts'
+import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { type Chunks, type LineSource, REQUEST_BYTES, sourceOf } from './helpers/input-lines.ts'
 import { type InputObject, objectsIn } from './helpers/input-objects.ts'
 import { waitFor } from './helpers/interrupts.ts'
@@ -80,6 +80,7 @@ Nothing is imported if a line is malformed, or has a value that would not arrive
       ),
     )
     const wanted = await check(read())
+    if (wanted.size === 0) await checkType(run, type)
     const outcome: ImportTotals = { imported: 0, deleted: 0, skipped: 0, failed: [] }
     await importAll(run, linesIn(read(), wanted), outcome)
     // A later line may have freed a unique value.
@@ -97,6 +98,16 @@ Nothing is imported if a line is malformed, or has a value that would not arrive
     }
     return report(run, outcome)
   },
+}
+
+/** Without a line, no host would notice a wrong type. `mesh import tickets.jsonl` in a script would then pass for a success. */
+async function checkType(run: CommandRun, type: string): Promise<void> {
+  const members = await run.services.control(run.options().dataDir).send('GET /v1/members')
+  if (members.some(({ types }) => types.includes(type))) return
+  throw new MeshError(
+    'UNKNOWN_TYPE',
+    `the input is empty, and no peer has a class ${type}. Name the type first, and then the file`,
+  )
 }
 
 /** A pipe can be read only once. It is kept in memory, because no disk should get the states unasked. */
@@ -196,10 +207,7 @@ async function importBatch(
   }
 }
 
-function report(
-  run: CommandRun,
-  { failed, ...counts }: ImportTotals,
-): ReturnType<typeof exitCodeOf> | undefined {
+function report(run: CommandRun, { failed, ...counts }: ImportTotals): ExitCode | undefined {
   const { json, replace } = run.options<Options>()
   const { imported, deleted, skipped } = counts
   const errors = failed
@@ -215,5 +223,7 @@ function report(
     skipped > 0 && `skipped ${skipped} (${why})`,
   ]
   run.print({ ...counts, failed: errors }, () => `${parts.filter(Boolean).join(', ')}\n`)
-  return errors[0] && exitCodeOf(errors[0].code)
+  const code = errors[0] && exitCodeOf(errors[0].code)
+  // The code for a wrong value promises that nothing was done.
+  return code === EXIT.usage && imported + deleted > 0 ? EXIT.failed : code
 }

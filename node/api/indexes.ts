@@ -308,6 +308,6 @@ export interface Change<State = unknown> {
   readonly args: readonly unknown[]
   /** Only for `admin.actors.import`: which initial values the state has been given. */
   readonly fields: readonly string[]
-  /** Store it together with what was made of the change. It has some tens of characters, and nothing of any actor. */
+  /** Store it together with what was made of the change. It has some tens of characters, and until the first pass ends also an actor's name in base64. */
   readonly cursor: string
 }

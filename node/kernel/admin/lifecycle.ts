@@ -9,6 +9,7 @@ import type { CreateOptions } from '../../api/actor-options.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { commandLine } from '../../api/command-line.ts'
 import { CodedError, hasCode, MeshError } from '../../api/errors.ts'
+import { checkImported } from '../../api/imported-actor.ts'
 import type { ImportedActor, ImportOptions } from '../../api/inspection.ts'
 import { checkOptions, FLAG } from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
@@ -19,6 +20,7 @@ import { type AdminCallOptions, EXISTS, type SentState } from '../activation/run
 import { noSuchActor } from '../call/call-errors.ts'
 import { currentScope } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
+import { SKIPPED } from '../execute/migration.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
 import { cannotTakePart } from '../transaction/limits.ts'
 import { CREATE, DELETE, IMPORT, LOCK, type RESTART } from '../type/reserved.ts'
@@ -149,17 +151,12 @@ export class Lifecycle {
 }
 
 /** Throws BAD_INPUT for a line that cannot be imported. */
-function encodeImport({ state, version, args = [], fields = [] }: ImportedActor): SentState {
-  if (typeof state !== 'object' || state === null)
-    throw new MeshError('BAD_INPUT', '"state" must be an object')
-  if (version === undefined || !Number.isSafeInteger(version) || version < 0)
-    throw new MeshError(
-      'BAD_INPUT',
-      '"version" must say to which version of its class the state belongs. It is 0 for a class without one',
-    )
-  if (!Array.isArray(args))
-    throw new MeshError('BAD_INPUT', '"args" must list the arguments of the constructor')
-  if (!Array.isArray(fields) || !fields.every((path) => typeof path === 'string' && path.includes('/')))
+function encodeImport(given: ImportedActor): SentState {
+  checkImported(given)
+  const { state, version, args = [], fields: marked = [] } = given
+  // The export of a state that a feed has skipped has that mark, and such a state is the usual one to repair.
+  const fields = Array.isArray(marked) ? marked.filter((path) => path !== SKIPPED) : undefined
+  if (!fields?.every((path) => typeof path === 'string' && path.includes('/')))
     throw new MeshError('BAD_INPUT', '"fields" must be as it was exported. Or leave it out')
   try {
     const init = args.length === 0 ? undefined : encodeUser(args, 'args')

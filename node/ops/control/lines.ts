@@ -1,6 +1,7 @@
 // The lines that `mesh export` writes and `mesh import` reads: one actor each, in tagged JSON.
 
 import { MeshError } from '../../api/errors.ts'
+import { checkImported } from '../../api/imported-actor.ts'
 import type { ImportedActor } from '../../api/inspection.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { parseTagged } from './tagged-pieces.ts'
@@ -26,11 +27,13 @@ export function fromLine(json: Buffer): ImportedActor {
   const line = Object(parseTagged(json)) as Readonly<Record<string, unknown>>
   const { name, version, state, args, fields, deleted = false } = line
   // A state that was lost in editing must not pass for a deletion.
-  if (typeof name !== 'string' || deleted !== (state === undefined))
+  if (typeof name !== 'string' || name === '' || deleted !== (state === undefined))
     throw new MeshError(
       'BAD_INPUT',
       'write {"name":"…","version":0,"state":{…}}, or {"name":"…","deleted":true}',
     )
   checkNames(line, MEMBERS, 'line')
-  return { name, version, state, args, fields } as ImportedActor
+  const actor = { name, version, state, args, fields } as ImportedActor
+  if (!deleted) checkImported(actor)
+  return actor
 }
