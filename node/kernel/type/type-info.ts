@@ -91,6 +91,11 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
         'BAD_INPUT',
         `${name}.${method} can't be called, because references need the name ${method} themselves. Rename it`,
       )
+  if (COMPUTES in type && !methods.has('work'))
+    throw new MeshError(
+      'BAD_INPUT',
+      `${name} extends PoolWorker, so it needs a method work(input) { … }. A field with a function is no method`,
+    )
   const kinds = methodKindsOf(name, input, all, methods)
   const ownState = hasOwnState(name, methods)
   const isolation = isolationOf(name, type, input)

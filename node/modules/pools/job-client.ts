@@ -16,9 +16,21 @@ import type {
   PoolRetryOptions,
 } from '../../api/pools.ts'
 import { checkLength, MAX_NAME } from '../../api/unfit-values.ts'
-import { converted, needsConversion, UnfitWork, type WorkReader } from '../../kernel/type/stored-work.ts'
+import {
+  argumentsFor,
+  converted,
+  needsConversion,
+  UnfitWork,
+  type WorkReader,
+} from '../../kernel/type/stored-work.ts'
 import { JobActor, type ResultPosition } from './job.ts'
-import { type InputPosition, type ResultChunk, type StoredFailure, workerName } from './job-state.ts'
+import {
+  type InputPosition,
+  type JobPlan,
+  type ResultChunk,
+  type StoredFailure,
+  workerName,
+} from './job-state.ts'
 import { inChunks, MAX_INPUT_BYTES, MAX_WORKERS } from './limits.ts'
 import { decodeInput, encodeInput, refsThrough } from './values.ts'
 
@@ -44,7 +56,7 @@ export class JobClient {
   readonly name: string
   readonly ref: RefOf<typeof JobActor>
   readonly #makeRef: MakeRef
-  /** The class for which results are converted. An operator has none, and gets them as they are. */
+  /** The class for which results and failed inputs are converted. An operator has none, and gets them as they are. */
   readonly #reader: WorkReader | undefined
 
   /** Throws BAD_INPUT or TOO_LARGE. */
@@ -105,16 +117,31 @@ export class JobClient {
   }
 
   #decodeResult(value: Uint8Array, version: number): unknown {
-    const reader = this.#reader
-    if (reader === undefined || !needsConversion(reader, version)) return decodeUser(value, this.#makeRef)
-    if (version > reader.version && reader.type.migrateWork?.[version] === undefined)
-      throw new UnfitWork(
-        `the job ${JSON.stringify(this.name)} has results of version ${version} of ${reader.name}, which may mean something else in version ${reader.version}. Read them with the newer class`,
-      )
+    const reader = this.#converterFor('results', version)
+    if (reader === undefined) return decodeUser(value, this.#makeRef)
     const work = { method: 'work', args: encode([]), results: new Map([['work', value]]) }
     return decodeUser(
       converted(reader, work, version, this.#makeRef).results.get('work') ?? value,
       this.#makeRef,
+    )
+  }
+
+  /** The app may submit a failed input again, so that has to be in the version of the app's class too. */
+  #decodeInput(input: Uint8Array, version: number): unknown {
+    const reader = this.#converterFor('inputs', version)
+    const args = reader
+      ? argumentsFor(reader, { method: 'work', args: input, version }, this.#makeRef)
+      : input
+    return decodeInput(args, this.#makeRef)
+  }
+
+  /** Undefined if values of `version` need no conversion. Throws UNFIT_WORK if the reader's class is too old for them. */
+  #converterFor(what: 'inputs' | 'results', version: number): WorkReader | undefined {
+    const reader = this.#reader
+    if (reader === undefined || !needsConversion(reader, version)) return undefined
+    if (version < reader.version || reader.type.migrateWork?.[version] !== undefined) return reader
+    throw new UnfitWork(
+      `the job ${JSON.stringify(this.name)} has ${what} of version ${version} of ${reader.name}, which may mean something else in version ${reader.version}. Read them with the newer class`,
     )
   }
 
@@ -127,15 +154,16 @@ export class JobClient {
     await this.ref.release(resultPositionIn(cursor)).catch(this.explain)
   }
 
+  /** Rejects with UNFIT_WORK if the reader's class cannot convert an input. */
   async failures(query: PoolFailureQuery = {}): Promise<readonly PoolFailure[]> {
     checkOptions(query, { after: INDEX, limit: LIMIT }, 'options')
     const { after = -1, limit = DEFAULT_FAILURES } = query
-    const { type, failures } = await this.ref.failures(after, limit).catch(this.explain)
-    return failures.map(([index, failure]) => this.#failureOf(type, index, failure))
+    const { plan, failures } = await this.ref.failures(after, limit).catch(this.explain)
+    return failures.map(([index, failure]) => this.#failureOf(plan, index, failure))
   }
 
-  #failureOf(type: string, index: number, stored: StoredFailure): PoolFailure {
-    const input = decodeInput(stored.input, this.#makeRef)
+  #failureOf({ type, versions }: JobPlan, index: number, stored: StoredFailure): PoolFailure {
+    const input = this.#decodeInput(stored.input, versions[0])
     const worker = `${type}/${workerName(stored.worker)}`
     const { name, code, stack } = stored.error
     const message = `${worker} failed on input ${index} (${shown(input)}): ${stored.error.message}`

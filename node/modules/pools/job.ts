@@ -238,7 +238,7 @@ export class JobActor extends Actor<JobState> {
     )
   }
 
-  failures(after: number, limit: number): { readonly type: string; readonly failures: Report['failures'] } {
+  failures(after: number, limit: number): { readonly plan: JobPlan; readonly failures: Report['failures'] } {
     const { failures, plan } = this.state
     const indexes = [...failures.keys()].filter((index) => index > after).sort((a, b) => a - b)
     const listed: [number, StoredFailure][] = []
@@ -249,7 +249,7 @@ export class JobActor extends Actor<JobState> {
       size += failure.bytes
       if (size >= CHUNK_BYTES) break
     }
-    return { type: plan.type, failures: listed }
+    return { plan, failures: listed }
   }
 
   /** Inputs with `repeats` need `force`, like dead letters [repeat-needs-force]. */

@@ -468,6 +468,11 @@ describe('faults', () => {
     const job = await pool(mesh.node, Doubler, 2).submit('a', upTo(4))
     await ended(job)
     await mesh.deploy({ actors: { Doubler: InCents } })
+    await expect(pool(mesh.node, InCents, 2).job('a').failures()).rejects.toThrow('migrateWork')
+    await mesh.deploy({ actors: { Doubler: Converting } })
+    expect(await pool(mesh.node, Converting, 2).job('a').failures()).toMatchObject([{ index: 2, input: 200 }])
+    expect(await job.failures()).toMatchObject([{ index: 2, input: 2 }])
+    await mesh.deploy({ actors: { Doubler: InCents } })
     await job.retry()
     expect((await until(job, ({ waitsFor }) => waitsFor === 'workers')).why).toContain('migrateWork')
     await mesh.deploy({ actors: { Doubler: Converting } })
@@ -486,6 +491,9 @@ describe('bad input', () => {
     for (const size of [0, 1.5, 1001, '3'])
       expect(() => pool(mesh.node, Doubler, size as number)).toThrow('from 1 to 1000')
     expect(() => pool(mesh.node, Tally as never, 1)).toThrow('extends PoolWorker')
+    // @ts-expect-error: plain JavaScript can leave `work` out
+    class Idle extends PoolWorker {}
+    await expect(start({ actors: { Idle } })).rejects.toThrow('needs a method work(input)')
     expect(() => pool(mesh as never, Doubler, 1)).toThrow('mesh.node')
     await expect(doublers.submit('', [1])).rejects.toThrow('the name of a job')
     await expect(doublers.submit('a', 'abc' as never)).rejects.toThrow('give an array')
