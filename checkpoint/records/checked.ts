@@ -39,9 +39,13 @@ export const isTooDeep = (levels: number): boolean => levels > MAX_DEPTH
 const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
 /** So many steps show which part of a value is too deep. */
 const STEPS_SHOWN = 6
+/** In a patch, the path up to the checked value can have hundreds of steps too. */
+const PATH_SHOWN = 120
 
 /** The most holes in one list. With more, the index was probably meant as a key, and every reader has to visit all holes. */
 export const MAX_HOLES = 10_000
+export const listWithHoles = (holes: number): string =>
+  `a list with ${holes} holes (over the limit of ${MAX_HOLES}, so use a Map for such indexes)`
 
 /**
  * An object that is used in several places is written out in each, so a few levels that each use the next level twice make
@@ -162,7 +166,10 @@ class ValueChecker {
     for (let level = 0; level < depth; level++)
       if (this.#above[level] === value) this.#refuse('a reference to an object that contains it')
     if (isTooDeep(depth + (this.#levels ?? 0)))
-      throw new TooDeepValue(`${this.#path(Math.min(depth, STEPS_SHOWN))}…`, TOO_DEEP)
+      throw new TooDeepValue(
+        `${this.#path(Math.min(depth, STEPS_SHOWN)).slice(0, PATH_SHOWN).toWellFormed()}…`,
+        TOO_DEEP,
+      )
     const type = classHere(typeOf(value))
     this.bytes += HEAD_BYTES
     this.slack += HEAD_BYTES - 1
@@ -236,7 +243,7 @@ class ValueChecker {
     const last = there.at(-1)
     if (last !== undefined && !isIndex(last)) this.#refuse(`a list with a property ${last}`)
     const holes = value.length - there.length
-    if (holes > MAX_HOLES) this.#refuse(`a list with ${holes} holes`)
+    if (holes > MAX_HOLES) this.#refuse(listWithHoles(holes))
     for (const index of there) this.#below(Number(index), value[Number(index)])
   }
 

@@ -6,7 +6,7 @@ import { types } from 'node:util'
 import { asBuffer } from '../../../checkpoint/cbor-reader.ts'
 import { COLLIDING, wouldCrowd } from '../../../checkpoint/collisions.ts'
 import { classHere, typeOf } from '../../../checkpoint/realms.ts'
-import { isIndex, isOrdinary } from '../../../checkpoint/records/checked.ts'
+import { isIndex, isOrdinary, listWithHoles, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
 import { checkUser, encode, memberPath, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { encodeValue } from '../../../checkpoint/records/large-value.ts'
 import {
@@ -287,10 +287,36 @@ function checkPatch(
   }
   if (types.isTypedArray(before)) for (const piece of patch[1]) bytes += checkUser(piece, path, depth, isNew)
   if (patch[0] === KEYS || !Array.isArray(before)) return bytes
-  for (let at = 0, index = 0, pieces = patch[1]; at < pieces.length; at++) {
+  let index = 0
+  let mayAddHoles = false
+  for (let at = 0, pieces = patch[1]; at < pieces.length; at++) {
     const piece = pieces[at]
     if (!Array.isArray(piece)) index += (pieces[++at] as number) - (piece as number)
-    else for (const item of piece) bytes += checkUser(item, below(index++), depth + 1, isNew)
+    else
+      for (const item of piece) {
+        mayAddHoles ||= item === undefined
+        bytes += checkUser(item, below(index++), depth + 1, isNew)
+      }
   }
+  if (isNew && mayAddHoles && index > MAX_HOLES) checkHoles(before, patch, path)
   return bytes
+}
+
+const holesIn = (list: readonly unknown[]): number => list.reduce<number>((left) => left - 1, list.length)
+
+/**
+ * Refuses the patch that takes a list over the limit of holes, because such a list could not be returned, migrated or restored.
+ * A list that was stored with more holes can still be changed.
+ */
+function checkHoles(before: readonly unknown[], patch: Patch, path: () => string): void {
+  const pieces = patch[1] as readonly unknown[]
+  if (!pieces.some((piece) => Array.isArray(piece) && holesIn(piece) > 0)) return
+  let holes = 0
+  for (let at = 0; at < pieces.length; at++) {
+    const piece = pieces[at]
+    holes += holesIn(Array.isArray(piece) ? piece : before.slice(piece as number, pieces[++at] as number))
+  }
+  for (let at = 2; at < patch.length; at += 2) if (!((patch[at] as number) in before)) holes--
+  if (holes > MAX_HOLES && holesIn(before) <= MAX_HOLES)
+    throw new UnserialisableValue(path(), listWithHoles(holes))
 }

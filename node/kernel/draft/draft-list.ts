@@ -1,7 +1,7 @@
 // The part of a draft for a list. It is a piece table, as in text editors: ranges of the stored list, and between them
 // the items that the call has inserted. So `push`, `shift` and `splice` cost the same in a list of any length.
 
-import { indexNamedBy, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
+import { indexNamedBy, listWithHoles, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { canSpread, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { actorOf, Reference } from '../../../checkpoint/records/reference.ts'
@@ -121,7 +121,7 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
 
   #resize(length: number): void {
     const holes = length - this.length
-    if (holes > MAX_HOLES) throw new UnserialisableValue(this.path, `a list with ${holes} holes`)
+    if (holes > MAX_HOLES) throw new UnserialisableValue(this.path, listWithHoles(holes))
     this.replace(Math.min(length, this.#length), Math.max(0, -holes), new Array(Math.max(0, holes)))
   }
 
@@ -232,8 +232,12 @@ export class ListPart extends DraftPart<readonly unknown[]> implements ProxyHand
 
   deleteProperty(_: object, key: PropertyName): boolean {
     const index = indexIn(key)
-    if (index >= 0 && this.holds(index)) this.replace(index, 1, new Array(1))
-    return key !== 'length'
+    if (index < 0 || !this.holds(index)) return key !== 'length'
+    const [piece, at] = this.#find(index)
+    // `replace` would cut the piece for each hole, and so join the whole list again and again.
+    if (Array.isArray(piece)) delete piece[at]
+    else this.replace(index, 1, new Array(1))
+    return true
   }
 
   ownKeys(): PropertyName[] {

@@ -445,7 +445,25 @@ test('a state cannot get too deep, even one level at a time', () => {
   let state: Box = {}
   for (let level = 0; level < 500; level++) state = { next: state }
   expect(() => recorded(state, deepen)).toThrow('nested more than 500 levels deep')
+  expect(() => recorded(state, deepen)).toThrow(/^.{1,300}$/)
   expect(recorded(state['next'] as Box, deepen).state).toEqual(state)
+})
+
+test('a list cannot get too many holes, even a few at a time', () => {
+  const state = { rows: Object.assign(new Array<number>(9998), { 9998: 1, 9999: 2, 10000: 3 }) }
+  type Change = (of: typeof state) => unknown
+  const fitting: Change[] = [
+    ({ rows }) => Object.assign(rows, { 10003: 4 }),
+    ({ rows }) => Object.assign(rows, { 0: 0, 10004: 4 }),
+    ({ rows }) => [rows.shift(), Object.assign(rows, { 10003: 4 })],
+  ]
+  const unfit: Change[] = [
+    ({ rows }) => Object.assign(rows, { 10004: 4 }),
+    ({ rows }) => Object.assign(rows, { length: 10_004 }),
+    ({ rows }) => [9998, 9999, 10_000].map((index) => delete rows[index]),
+  ]
+  for (const change of fitting) expect(() => copy(recorded(state, change).state)).not.toThrow()
+  for (const change of unfit) expect(() => recorded(state, change)).toThrow(/10001 holes .* use a Map/)
 })
 
 test('a result may hold parts of the state anywhere, and is refused if it has no end', () => {

@@ -89,7 +89,7 @@ function checkValue(value: unknown, { length }: Buffer): void {
   try {
     checkUser(value, 'value')
   } catch (error) {
-    if (error instanceof UnserialisableValue && /^nested| holes$/.test(error.what)) return
+    if (error instanceof UnserialisableValue && /^nested| holes \(/.test(error.what)) return
     throw error
   }
   if (length > 2048) return // comparing takes longer than everything else
