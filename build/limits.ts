@@ -74,7 +74,7 @@ export const LIMITS = {
   'inputs of one live query': count(MOST_INPUTS),
   'live queries that read each other': `${MOST_DEPTH} deep`,
   'entries of one actor in one index': `${count(MOST_ENTRIES)}, with ${size(ENTRIES_BYTES)} together`,
-  'the key of an entry in an index': `${count(MOST_CHARACTERS)} characters`,
+  'the key of an entry in an index': `${count(MOST_CHARACTERS)} characters, of which a string takes 2 more than its length, and a number or a date 17`,
   'the value of an entry in an index': size(VALUE_BYTES),
   'one query of an index': `${count(MOST_PREFIXES)} prefixes, and ${count(MOST_ROWS)} rows`,
   'connections of one actor': count(connections.MAX_CONNECTIONS),

@@ -21,7 +21,7 @@ export function sortable(key: unknown, what: string): string {
     if (text.length > MOST_CHARACTERS)
       throw new MeshError(
         'TOO_LARGE',
-        `${what} has more than ${MOST_CHARACTERS} characters. Shorten long strings with slice`,
+        `${what} has more than ${MOST_CHARACTERS} characters, where a string counts 2 more than its length, and a number or a date 17. Shorten long strings with slice`,
       )
   }
   return text
