@@ -494,7 +494,7 @@ test.each<[string, Code]>([
   ['or update(() => …) inside it', (flow, job) => flow.step('s', () => job.note('x'))],
   ['can call actors only in a step', (_, job) => job.context.actor(Job, 'b').note('x')],
   [
-    'can send only in a turn',
+    "can send only in a turn. Write await flow.turn('a name', () => …) before or after the step",
     (flow, job) => flow.step('s', () => job.context.actor(Job, 'b').send.note('x')),
   ],
   ['the name "first" is used twice', (flow) => flow.step('first', does('again'))],

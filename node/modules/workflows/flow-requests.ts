@@ -104,10 +104,12 @@ export class FlowScope implements Supervisor {
   }
 
   cannot(what: string): MeshError<'BAD_STATE_CHANGE'> {
+    const isInStep = this.place === 'step' || this.place === 'update'
+    // An update has the state and nothing else, so it would be refused a send or an alarm too.
     const instead =
-      this.place === 'step'
+      this.place === 'step' && what === 'use this.state'
         ? "Write const value = await flow.turn('a name', () => …) before or after the step, or update(() => …) inside it"
-        : `Write await flow.turn('a name', () => …)${this.place === 'update' ? ' before or after the step' : ''}`
+        : `Write await flow.turn('a name', () => …)${isInStep ? ' before or after the step' : ''}`
     return this.#refuse(`a workflow can ${what} only in a turn. ${instead}`)
   }
 
