@@ -212,8 +212,13 @@ export function leafCopy(value: object): object {
 
 /** For `console.log` of a view. Without this function, Node.js would print the proxy's target, which is empty. */
 export function inspectView(this: object): unknown {
+  if (this === RECORD_TARGET || this === LIST_TARGET) return VIEW_NAME // `%o` prints a proxy's target and handler.
+  return printable(() => shallowCopy(this))
+}
+
+function printable(copy: () => unknown): unknown {
   try {
-    return shallowCopy(this)
+    return copy()
   } catch {
     return '[part of a state, of a call that is over]'
   }
@@ -234,8 +239,11 @@ export const LIST_TARGET: object = Object.assign([], RECORD_TARGET)
 type ProxyPart = Pick<DraftPart, 'path' | 'view'> &
   Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
 
-/** Proxy traps that refuse what cannot be stored: freezing, prototypes and accessors. */
+/** Proxy traps that refuse what cannot be stored: freezing, prototypes and accessors. A handler prints as its data. */
 export const REFUSING_TRAPS = {
+  [inspect.custom](this: ProxyPart): unknown {
+    return printable(() => plain(this.view))
+  },
   preventExtensions(this: ProxyPart): never {
     return refuse(this, 'be frozen or sealed')
   },

@@ -1,6 +1,6 @@
 // Holds drafts against plain JavaScript: what a method sees, and what its record makes of the state.
 
-import { inspect, isDeepStrictEqual, types } from 'node:util'
+import { format, inspect, isDeepStrictEqual, types } from 'node:util'
 import { Ajv } from 'ajv'
 import * as fc from 'fast-check'
 import _ from 'lodash'
@@ -368,6 +368,12 @@ describe('libraries', () => {
     const { state } = recorded(shop(), (drafted) => expect(exactly(copy(use(drafted)))).toBe(wanted))
     expect(exactly(state)).toBe(exactly(copy(plain)))
   })
+})
+
+test('the format %o, which looks behind proxies, prints the data of a state', () => {
+  const printed = format('%o', draftOf({ rows: [{ name: 'ada' }] }).state)
+  expect(printed).toContain("name: 'ada'")
+  expect(printed).not.toContain('Maximum call stack')
 })
 
 interface Shop {
