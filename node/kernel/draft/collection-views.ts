@@ -1,9 +1,8 @@
 // The view of a Map or Set is a real one with overridden methods, because libraries ask the engine what a value is, and a proxy is
 // neither. The methods pass everything to the view's `CollectionPart` (draft-table.ts).
 //
-// A view inherits those methods, since defining thirty on each would make a scan of items with Sets ten times slower. But a library
-// that compares two values, as `isDeepStrictEqual` does, asks one for its `constructor` and then wants equal prototypes.
-// So from that question on, all views of the call have the engine's prototype, and the methods as their own.
+// Each view has those methods as its own. Inheriting them would be faster, but needs another prototype than the engine's, and
+// libraries take values with different prototypes for unequal.
 
 import { inspect } from 'node:util'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
@@ -98,30 +97,6 @@ function membersFor(prototype: object, methods: RecordMembers): ViewMembers {
   })
 }
 
-class InheritingMap extends Map {}
-class InheritingSet extends Set {}
-inheritMembers(InheritingMap.prototype, Map, MAP_MEMBERS)
-inheritMembers(InheritingSet.prototype, Set, SET_MEMBERS)
-
-function inheritMembers(prototype: object, real: object, members: ViewMembers): void {
-  for (const [key, member] of members)
-    if (key !== 'constructor') Reflect.defineProperty(prototype, key, member)
-  Reflect.defineProperty(prototype, 'constructor', {
-    get(this: CollectionView): object {
-      if (this === prototype) return real // for `typeOf`. No key leads to a prototype [keys-stay-in-state].
-      this[PART].views.useRealPrototypes()
-      return readOnly(real)
-    },
-  })
-  Object.freeze(prototype)
-}
-
-function useRealPrototype({ stored, view }: Pick<CollectionPart, 'stored' | 'view'>): void {
-  for (const [key, member] of stored instanceof Map ? MAP_MEMBERS : SET_MEMBERS)
-    Reflect.defineProperty(view, key, member)
-  Reflect.setPrototypeOf(view, stored instanceof Map ? Map.prototype : Set.prototype)
-}
-
 /** The one real entry of a view. `structuredClone` reads that, and fails where it would return an empty copy. */
 class CloneTrap {
   /** All traps share the getter. V8 keeps a getter in its old generation, and a closure there would keep all views of its call. */
@@ -145,25 +120,15 @@ class CloneTrap {
 /** The views of all Maps and Sets that one call has reached. */
 export class CollectionViews implements ViewMaker {
   readonly #parts: CollectionPart[] = []
-  #hasRealPrototypes = false
 
   viewOf(part: CollectionPart): object {
-    const { stored } = part
+    const isMap = part.stored instanceof Map
     const trap = new CloneTrap(part)
-    const view: object =
-      stored instanceof Map
-        ? Map.prototype.set.call(new InheritingMap(), trap, trap)
-        : Set.prototype.add.call(new InheritingSet(), trap)
+    const view: object = isMap ? new Map().set(trap, trap) : new Set().add(trap)
     Reflect.defineProperty(view, PART, { value: part })
-    if (this.#hasRealPrototypes) useRealPrototype({ stored, view })
+    for (const [key, member] of isMap ? MAP_MEMBERS : SET_MEMBERS) Reflect.defineProperty(view, key, member)
     this.#parts.push(part)
     return view
-  }
-
-  useRealPrototypes(): void {
-    if (this.#hasRealPrototypes) return
-    this.#hasRealPrototypes = true
-    for (const part of this.#parts) useRealPrototype(part)
   }
 
   /** Throws for a change that has bypassed a view's methods, and so would be lost. */

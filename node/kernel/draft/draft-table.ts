@@ -199,12 +199,10 @@ export class ObjectPart extends TablePart<RecordMembers> {
 /** See collection-views.ts. */
 export interface ViewMaker {
   viewOf(part: CollectionPart): object
-  useRealPrototypes(): void
 }
 
 /** Works with stored keys. The method gets views in place of those that are objects. */
 export class CollectionPart extends TablePart<Collection> {
-  readonly views: ViewMaker
   readonly view: object
   /** For keys that are objects: `seen` maps a stored key to the view that the method has got, and `stored` maps back. */
   #keys: { readonly seen: Map<unknown, unknown>; readonly stored: Map<unknown, unknown> } | undefined
@@ -221,7 +219,6 @@ export class CollectionPart extends TablePart<Collection> {
     key: unknown,
   ) {
     super(stored, whole, parent, key)
-    this.views = views
     this.view = views.viewOf(this)
   }
 

@@ -317,6 +317,13 @@ describe('libraries', () => {
       },
     ],
     [
+      'a comparison of prototypes, with which remeda begins',
+      ({ items, carts }) => [
+        Object.getPrototypeOf(carts) === Map.prototype,
+        Object.getPrototypeOf(items[0]!.tags) === Set.prototype,
+      ],
+    ],
+    [
       'JSON, inspect and texts',
       (state) => [
         JSON.stringify(state),
