@@ -176,6 +176,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       clock: options.clock,
       background: this.background,
       settledWall: () => this.settledWall(),
+      wall: () => this.wall,
       meshId: () => this.pointer?.meshId,
       mayRetain: () => {
         const own = this.members().find(({ peer }) => peer === this.self)?.description

@@ -78,6 +78,8 @@ export interface RetainingPeer {
   readonly background: Background
   /** A clock that jumps ahead for a moment must not let all logs expire [follow-settled-time]. */
   readonly settledWall: () => number
+  /** The mesh's time, which follows a step at once. */
+  readonly wall: () => number
   readonly meshId: () => LogKey | undefined
   /** The peer can host, and its disk is not short. */
   readonly mayRetain: () => boolean
@@ -157,7 +159,7 @@ export class RetainedLogs {
   }
 
   async #retain({ key, class: logClass, ordinal, end = 0 }: LogHardState): Promise<void> {
-    const { store, background, settledWall, mayRetain } = this.#peer
+    const { store, background, settledWall, wall, mayRetain } = this.#peer
     const { objects, mostBytes } = this.#options
     const goesOn = (): boolean => !this.#stopped && mostBytes() > 0 && mayRetain()
     const meshId = this.#peer.meshId()
@@ -189,7 +191,8 @@ export class RetainedLogs {
       meshId,
       class: logClass,
       ordinal,
-      retiredAt: Math.floor(settledWall()),
+      // While a step forward has yet to settle, `settledWall` is behind, and the log would expire as soon as it catches up.
+      retiredAt: Math.floor(Math.max(settledWall(), wall())),
     }
     if (!goesOn() || sizeOf(log) > mostBytes()) return
     const descriptor = encode(log)
@@ -221,10 +224,12 @@ export class RetainedLogs {
     void this.#load()
     const before = this.#peer.settledWall() - RETAINED_MS
     const mostBytes = this.#options.mostBytes()
-    this.#removeOldest(
-      ({ meshId, retiredAt }) =>
-        meshId !== this.#peer.meshId() || retiredAt <= before || this.#bytes > mostBytes,
-    )
+    const isDue = ({ meshId, retiredAt }: RetainedLog): boolean =>
+      meshId !== this.#peer.meshId() || retiredAt <= before || this.#bytes > mostBytes
+    // Look beyond the logs from a clock that was ahead for a moment, which would hold up all later ones.
+    for (const log of this.#logs.values())
+      if (isDue(log)) this.#remove(log)
+      else if (log.retiredAt <= before + RETAINED_MS) break
   }
 
   /** Removes the oldest logs, until that many bytes are free or none is left. Never rejects. */
