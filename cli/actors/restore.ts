@@ -182,7 +182,7 @@ function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Restore
     ),
     isNone(result) ? '  no such actor, neither then nor now\n' : `  ${result.unchanged.count} unchanged\n`,
     line(result.sentAgain, `on their way at that time, and ${done('sent again')}`, send),
-    line(result.stillUnderWay, 'on their way now (repeat the command when they have arrived)', send),
+    line(result.stillUnderWay, 'on their way now, or dead letters (repeat this once they have ended)', send),
     line(result.splitFrom, 'in transactions with them, but not restored (needs --force)'),
     line(result.unchecked, 'with records that are gone, so their transactions are unknown (needs --force)'),
     result.failed.count > 0 ? `  ${result.failed.count} failed:\n` : '',

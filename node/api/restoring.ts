@@ -81,7 +81,7 @@ export interface RestoredActors {
   readonly failed: Counted<RestoreFailure>
   /** They had left their senders at that moment, and had not arrived. So they are delivered once more. */
   readonly sentAgain: Counted<SendBetween>
-  /** They had not arrived when the restore began, and may take effect after it. Repeat it when they have ended. */
+  /** They were waiting or dead letters when the restore began, and may take effect after it. Repeat it when they have ended. */
   readonly stillUnderWay: Counted<SendBetween>
   /** Only in a dry run: the actors, as `<type>/<name>`, that would keep their part of a transaction which the restore undoes. */
   readonly splitFrom: Counted

@@ -271,3 +271,82 @@ test('bad input is refused', async () => {
     'key-value store cannot go back',
   )
 })
+
+test('the day of history outlasts a deployment right after the clocks have jumped ahead', async () => {
+  const { mesh, pay, deploy, restore, states } = await stage({ peers: 3 })
+  await pay('abcdef', 1)
+  await mesh.advance('3 days')
+  const at = mesh.now
+  await mesh.advance('10s')
+  await pay('abcdef', 1)
+  await deploy(Account)
+  await mesh.advance('1h')
+  await restore({ at })
+  expect(await states('af')).toEqual([{ cents: 1 }, { cents: 1 }])
+})
+
+test.each(['awake', 'asleep'])(
+  "a restore takes back the constructor's arguments of an actor that is %s",
+  async (phase) => {
+    class Wallet extends Actor {
+      readonly #currency: string
+      constructor(currency = 'none') {
+        super()
+        this.#currency = currency
+      }
+      currency() {
+        return this.#currency
+      }
+    }
+    const { mesh, mark, restore } = await stage({}, Wallet)
+    const { admin } = mesh.node
+    const currencies = () => Promise.all([...'ab'].map((name) => mesh.actor(Wallet, name).currency()))
+    await mesh.actor(Wallet, 'a', 'EUR').currency()
+    await mesh.actor(Wallet, 'b').currency()
+    const at = await mark()
+    for (const name of 'ab') {
+      await mesh.node.deleteActor(Wallet, name)
+      await mesh.actor(Wallet, name, 'JPY').currency()
+    }
+    const { record } = await admin.actors.state(Wallet, 'a')
+    if (phase === 'asleep') await mesh.advance('1h')
+
+    expect(await restore({ at })).toMatchObject({ changed: { count: 2 } })
+    expect(await currencies()).toEqual(['EUR', 'none'])
+    expect(await restore({ at })).toMatchObject({ unchanged: { count: 2 } })
+    const { records } = await admin.actors.history(Wallet, 'a')
+    expect(records.find(({ kind }) => kind === 'restore')?.method).toBe('backup')
+    await restore({ name: 'a', record })
+    expect(await currencies()).toEqual(['JPY', 'none'])
+  },
+)
+
+test('a send that has become a dead letter is left to its retry, and so arrives once', async () => {
+  let isBroken = true
+  class Payer extends Account {
+    async give(to: string) {
+      this.state.cents -= 1
+      await this.context.actor(Payer, to).send.take()
+    }
+    take() {
+      if (isBroken) throw new Error('broken')
+      this.state.cents += 1
+    }
+  }
+  const { mesh, pay, restore, states } = await stage({ log: () => {} }, Payer)
+  await pay('ab', 5)
+  await mesh.actor(Payer, 'a').give('b')
+  await mesh.advance('3s')
+  const at = mesh.now
+  await mesh.advance('10m')
+  isBroken = false
+
+  expect(await restore({ at })).toMatchObject({
+    sentAgain: { count: 0 },
+    stillUnderWay: { first: [{ from: 'a', to: 'b', method: 'take' }] },
+  })
+  const { deadLetters } = mesh.node.admin
+  await deadLetters.retry((await deadLetters.list()).map(({ id }) => id))
+  await mesh.settle()
+  expect(await states('ab')).toEqual([{ cents: 4 }, { cents: 6 }])
+})

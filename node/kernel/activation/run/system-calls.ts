@@ -85,6 +85,8 @@ export interface SentState extends Omit<StoredState, 'state'> {
   readonly isTrial?: boolean | undefined
   /** The number of the actor's own record that had this state, for the label in the history. */
   readonly record?: number | undefined
+  /** A restore has sent this `IMPORT`, because it needs other arguments for the constructor. */
+  readonly isRestore?: boolean | undefined
 }
 
 export const EXISTS = 'EXISTS'
@@ -105,6 +107,7 @@ const sentState = object<SentState>({
   partners: optional(list(text())),
   isTrial: optional(flag),
   record: optional(count),
+  isRestore: optional(flag),
 })
 
 export function toSend({ state, version, fields, init }: StoredState & Pick<SentState, 'init'>): SentState {
@@ -155,11 +158,11 @@ export async function replacementIn(frame: CallFrame, actor: HostedActor): Promi
   const work = { actor: entry.key, method: frame.method, args: frame.args }
   const stored = await currentOf(actor, { state, version, fields, init }, work)
   const by = { origin: work, strayed: (error: unknown) => services.strayed(entry, error) }
-  const refusal =
-    frame.method === IMPORT ? runAppCode(by, () => whySchemaRefuses(actor.info, stored.state)) : undefined
+  const isImport = frame.method === IMPORT && !sent.isRestore
+  const refusal = isImport ? runAppCode(by, () => whySchemaRefuses(actor.info, stored.state)) : undefined
   if (refusal !== undefined) throw new MeshError('BAD_INPUT', refusal)
   const origin = record === undefined ? 'backup' : `record ${record}`
-  const label = `#restore ${frame.method === IMPORT ? 'import' : origin}`
+  const label = `#restore ${isImport ? 'import' : origin}`
   return { label, stored, alarms, mayReplace, partners, isTrial }
 }
 

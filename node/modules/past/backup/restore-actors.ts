@@ -12,7 +12,7 @@
 //
 // - [sends-in-flight-arrive] A send between two restored actors is delivered again if the moment has it in the outbox of its
 //   sender, but not among the calls that its target has executed. These sends come after all writes. A second restore first takes
-//   their effects back, so none counts twice.
+//   their effects back, so none counts twice. A send that is a dead letter by now is still under way: its retry delivers it.
 // - [swaps-go-together] Actors that hold each other's unique values are written only if none of them has a conflict with an actor
 //   outside their group.
 
@@ -27,7 +27,7 @@ import { inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
 import type { SendEntry } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
-import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, actorCaller, actorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
 import { liveHostsOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
 import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { CodedError, hasCode, MeshError } from '../../../api/errors.ts'
@@ -42,11 +42,13 @@ import type {
 import { MAX_NAME } from '../../../api/unfit-values.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/run/system-calls.ts'
+import { lettersIn } from '../../../kernel/admin/dead-letters.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
 import { replaceState } from '../../../kernel/admin/replace-state.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import type { Target } from '../../../kernel/call/target.ts'
-import { KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
+import { DEAD_LETTERS, type FailedWork, workIn } from '../../../kernel/task-queue/failed-work.ts'
+import { IMPORT, KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
 import { closedByRestore } from '../../connections/connection-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
@@ -225,6 +227,8 @@ class Restore {
   readonly #progress = { compared: 0, toWrite: 0, written: 0 }
   readonly #examples = new Map<string, readonly RestoredField[]>()
   readonly #sends: (SendEntry & SendBetween)[] = []
+  /** The IDs of the sends within the range that are dead letters at present. */
+  readonly #deadSends = new Set<string>()
   readonly #failed = new Set<string>()
   /** The actors of the range that keep their present states. */
   readonly #staying = new Set<ActorKey>()
@@ -278,6 +282,7 @@ class Restore {
     const { dryRun } = this.#init.options
     const plan: RestoreWrite[] = []
     let bytes = 0
+    await this.#findKeptLetters()
     for await (const batch of this.#batches()) {
       await this.#findSends(batch)
       await this.#transactions?.add(batch.steps.flatMap((step) => this.#undoneBy(step, batch)))
@@ -335,7 +340,9 @@ class Restore {
     const alarms =
       isSameLife || now instanceof Error ? [] : scheduledWorkOf(then.taskQueue, present.moment.at)
     const tasks = [...alarms, ...closedByRestore(then.taskQueue)]
-    const sent = () => ({ ...toSend(then), alarms: tasks, record: this.#init.options.record })
+    const hasOtherInit = exists(now) && !hasSameInit(wanted, now)
+    const { record } = this.#init.options
+    const sent = () => ({ ...toSend(then), alarms: tasks, record, ...(hasOtherInit && { isRestore: true }) })
     if (now instanceof Error) return { kind: 'changed', name, sent: sent() }
     if (!exists(now)) return { kind: 'broughtBack', name, sent: sent() }
     const { pause } = this.#init.parts
@@ -343,7 +350,7 @@ class Restore {
       stored.version === now.version && inSlices(comparing(stored.state, now.state), pause)
     const needsRestart = now.taskQueue.health.haltedBy !== '' && then.taskQueue.health.haltedBy === ''
     const isSame = (await isAlike(then)) || (wanted !== then && (await isAlike(wanted)))
-    if (isSame && alarms.length === 0 && !needsRestart) return { kind: 'unchanged', name }
+    if (isSame && alarms.length === 0 && !needsRestart && !hasOtherInit) return { kind: 'unchanged', name }
     const step = { kind: 'changed', name, sent: sent() } as const
     if (this.#examples.size < EXAMPLES.actors)
       this.#examples.set(name, await inSlices(fieldsOf(name, now.state, wanted.state), pause))
@@ -429,18 +436,40 @@ class Restore {
       !exists(then.get(actor)) && exists(now.get(actor)) && !options.deleteCreated
     const lackedIn = (moment: RestoreBatch['past']) => (send: PendingSend) =>
       !isKept(send.target) && isAwaited(send, moment.get(send.target))
-    const idOf = ({ sender, n }: PendingSend): string => `${callerOf(sender)} ${n}`
     const named = ({ sender, ...send }: PendingSend) => ({
       ...send,
       from: nameOfActor(sender.entry.key),
       to: nameOfActor(send.target),
     })
+    for (const found of batch.present.values()) this.#noteDeadSends(lettersSentBy(found))
     const underWay = later.filter(lackedIn(now))
     for (const send of underWay) this.#tallies.stillUnderWay.add(between(named(send)))
     if (options.record !== undefined) return
     const comesAnyway = new Set(underWay.map(idOf))
     for (const send of earlier.filter(lackedIn(then)))
-      if (!comesAnyway.has(idOf(send))) this.#sends.push(named(send))
+      if (!comesAnyway.has(idOf(send)) && !this.#deadSends.has(idOf(send))) this.#sends.push(named(send))
+  }
+
+  /** Notes the letters that the mesh keeps at present, and those that it is retrying. */
+  async #findKeptLetters(): Promise<void> {
+    const { present } = this.#init
+    if (present.moment.lacks.some(({ type }) => type === typeOfActor(DEAD_LETTERS))) return
+    const store = (await present.read(await present.locate([DEAD_LETTERS]))).get(DEAD_LETTERS)
+    if (!exists(store)) return
+    this.#noteDeadSends(lettersIn(store.state))
+    this.#noteDeadSends(lettersSentBy(store))
+    this.#noteDeadSends(store.taskQueue.sends())
+  }
+
+  #noteDeadSends(letters: Iterable<Pick<SendEntry, 'origin' | 'target' | 'method'>>): void {
+    const { span } = this.#init
+    for (const { origin: { from, send } = {}, target, method } of letters) {
+      if (!from || !send || !isWithin(span, from) || !isWithin(span, target)) continue
+      const id = sendId(send.caller, send.n)
+      if (this.#deadSends.has(id)) continue
+      this.#deadSends.add(id)
+      this.#tallies.stillUnderWay.add({ from: nameOfActor(from), to: nameOfActor(target), method })
+    }
   }
 
   /** The waiting sends of `actors` to other actors of the range. An actor whose creation is provisional holds its sends back. */
@@ -509,7 +538,8 @@ class Restore {
     const target = this.#target(write.name)
     try {
       if (write.kind === 'createdSince') await parts.remove(target, write.keepName)
-      else await replaceState(parts, target, RESTORE, { ...write.sent, ...how })
+      else
+        await replaceState(parts, target, write.sent.isRestore ? IMPORT : RESTORE, { ...write.sent, ...how })
       return undefined
     } catch (error) {
       return write.kind === 'createdSince' && hasCode(error, 'NOT_FOUND') ? undefined : error
@@ -595,6 +625,12 @@ function versionOfHosts({ parts, type, options }: RestoreInit): number {
 const exists = (found: PastActorLookup): found is PastActor & { readonly absence: undefined } =>
   found !== undefined && !(found instanceof Error) && found.absence === undefined
 
+/** Whether the constructor gets the same arguments. Equal ones of two versions may differ after `migrate`. */
+function hasSameInit(one: StateAndInit, other: StateAndInit): boolean {
+  if (!one.init?.length || !other.init?.length) return !one.init?.length && !other.init?.length
+  return one.version === other.version && Buffer.compare(one.init, other.init) === 0
+}
+
 /** Whether both values have the same encoding. Piece by piece, because a state can have any size. */
 function* comparing(one: unknown, other: unknown): Sliced<boolean> {
   const others = encodePieces(other)
@@ -609,6 +645,18 @@ function* comparing(one: unknown, other: unknown): Sliced<boolean> {
 }
 
 const callerOf = ({ entry }: PastActor) => actorCaller(entry.key, entry.incarnation)
+
+const sendId = (caller: string, n: number): string => `${caller} ${n}`
+
+const idOf = ({ sender, n }: PendingSend): string => sendId(callerOf(sender), n)
+
+/** The letters that are on their way from the actor to `DEAD_LETTERS`. */
+const lettersSentBy = (actor: PastActorLookup): readonly FailedWork[] =>
+  actor === undefined || actor instanceof Error
+    ? []
+    : [...actor.taskQueue.sends()]
+        .filter(({ target, method }) => target === DEAD_LETTERS && method === 'keep')
+        .map(workIn)
 
 const between = ({ from, to, method }: SendBetween): SendBetween => ({ from, to, method })
 
