@@ -27,7 +27,7 @@ const QUARANTINE_FIRST_MS = 20_000
 export const QUARANTINE_MAX_MS = 24 * 3600_000
 
 export const WHY_QUARANTINED =
-  "it has ended its peer, or was running at crash after crash. Unless those had another cause, look for an endless loop, process.exit, a full heap or a crash of native code in it. A method that computes for long, or runs risky code, needs the class option isolation: 'worker'"
+  "it has ended its peer or its worker, or was running at crash after crash. Unless those had another cause, look for an endless loop, process.exit, a full heap or a crash of native code in it. Only with the class option isolation: 'worker' may a method compute for long, or end its process without harm to the peer"
 
 /** The key under which a node has its {@link Culprits}, if it is a peer. */
 export const CULPRITS = Symbol.for('actor-mesh.culprits')
