@@ -110,7 +110,7 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     countsComplete: areCountsComplete(driver),
     resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
     registryReplicas: pointer?.replicas.length ?? 0,
-    registrySafe: driver.registrySafe,
+    registrySafe: isRegistrySafe(driver),
     admitted: driver.admitted,
     missingLinks: missingLinksOf(parts),
     relayedLinks: relayedLinks(driver.members()),
@@ -131,6 +131,16 @@ export function nodeStatus(parts: StatusParts, copying: readonly CopyStatus[]): 
     memory: { rss, heapUsed },
     messages: driver.messages,
   }
+}
+
+/**
+ * The head's plan knows only the peers that it has admitted, but `members` counts a joining peer from its first link on.
+ * Without that peer here, a mesh of three would pass for safe while its founder has the only replica.
+ */
+export function isRegistrySafe(driver: MeshDriver): boolean {
+  const isJoining = ({ peer, description }: Member): boolean =>
+    description.canKeep && driver.roleOf(peer) !== 'call' && !driver.registry?.peers.has(peer)
+  return driver.registrySafe && !live(driver).some(isJoining)
 }
 
 /** The processes that count for a roll-out, in the order of their admission. An attached script is not rolled out. */
