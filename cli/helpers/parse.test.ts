@@ -69,6 +69,10 @@ test.each(['1234567890123456789', '{"id": [-9007199254740993]}'])('argument %j i
 test.each(['{a: 1}', '[1', '"open', ' '])('argument %j is refused', (text) => {
   expect(() => parseArgument(text)).toThrow('not valid JSON')
 })
+test('an empty argument is told how to write that string', () => {
+  expect(() => parseArgument('')).toThrow(`write '""'`)
+  expect(parseArgument('""')).toBe('')
+})
 
 test.each([
   ['1h30m', 5_400_000],

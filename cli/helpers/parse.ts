@@ -78,6 +78,8 @@ export function parseArgument(text: string): unknown {
     if (!(error instanceof UnfitJson)) throw error
     if (error.code === 'TOO_LARGE') throw new MeshError('TOO_LARGE', error.message, { executed: 'no' })
     const { kind, path, advice } = error.fault
+    if (text.trim() === '')
+      throw new UsageError(`an empty argument is not valid JSON; for that string, write '"${text}"'`)
     if (kind === 'syntax')
       throw new UsageError(
         `argument ${JSON.stringify(text)} is not valid JSON; quote it for the shell, for example '{"n": 1}'`,
