@@ -79,7 +79,7 @@ export interface TestMesh extends AsyncDisposable {
   crash(...peers: number[]): Promise<void>
   /**
    * Starts a peer again with its disk. A running peer first hands its actors over, as in an upgrade. `options` replace
-   * those that it had, for example `{ actors: { Cart: NewCart } }`.
+   * those that it had, for example `{ actors: { Cart: NewCart } }`. If the mesh refuses them, it rejects, and the peer stays down.
    */
   restart(peer: number, options?: TestMeshPeerOptions): Promise<void>
   /**

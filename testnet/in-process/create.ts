@@ -254,6 +254,11 @@ class InProcessMesh implements TestMesh {
       )
     machine.options = changed
     await this.#begin(machine)
+    const { node } = this.#machineAt(peer)
+    const refusal = node?.peer.driver.failure
+    if (refusal === undefined) return
+    node?.crash() // A real peer would not have started.
+    throw refusal
   }
 
   async deploy(options?: TestMeshPeerOptions): Promise<void> {

@@ -1,7 +1,14 @@
 // A release goes from euros to cents. What the old release has asked for or answered must not count as cents.
 
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Actor, type ActorRef, type MeshNode, type StoredWork, type Workflow } from '../../node/index.ts'
+import {
+  Actor,
+  type ActorOptions,
+  type ActorRef,
+  type MeshNode,
+  type StoredWork,
+  type Workflow,
+} from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Euros extends Actor {
@@ -276,4 +283,34 @@ describe('[errors-keep-their-version]', () => {
     const { call, letters } = await afterRelease(Account, data)
     expect([await call('caught'), letters]).toEqual([caught, []])
   })
+})
+
+const NEEDS_CPU = { resources: { cpu: 0.1 } }
+const HAS_KEY = { placementKey: { before: ':' } }
+
+test.each([
+  [{}, NEEDS_CPU],
+  [NEEDS_CPU, HAS_KEY],
+])('a deployment from %j to %j fails at its first peer, and can be taken back', async (former, refused) => {
+  const release = (options: ActorOptions) => ({
+    actors: {
+      Till: class extends Actor {
+        static readonly options = options
+        override state = { sales: 0 }
+        sell(): number {
+          return ++this.state.sales
+        }
+      },
+    },
+  })
+  await using mesh = await createTestMesh(release(former))
+  const till = mesh.actor('Till', 'shop:1')
+  await till['sell']!()
+
+  await expect(mesh.deploy(release(refused))).rejects.toThrow('needs another actorName')
+  expect(() => mesh.peer(0)).toThrow('is not running')
+  expect(await till['sell']!()).toBe(2)
+
+  await mesh.deploy(release(former))
+  expect(await till['sell']!()).toBe(3)
 })
