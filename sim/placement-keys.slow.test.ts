@@ -179,6 +179,15 @@ describe('a type that has actors', () => {
     expect(livingIn(shards())).toBe(NAMES.length)
   })
 
+  test('does not count a stopped actor under its new key', async () => {
+    const { mesh, each, shards, deploy, inForce } = await stage({})
+    await each(NAMES, 'add', 1)
+    await mesh.await(mesh.node('a').runtime.deleteActor('Account', 't0:ada', { keepName: true }))
+    await deploy(KEY)
+    await inForce(':')
+    expect(livingIn(shards())).toBe(NAMES.length - 1)
+  })
+
   test('waits until all hosts have the class, and says so', async () => {
     const { mesh, each, known, deploy, inForce, wait } = await stage({})
     await each(NAMES, 'add', 1)

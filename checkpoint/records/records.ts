@@ -87,8 +87,10 @@ export const isKept = (of: Tagged): boolean =>
   of?.absence === 'provisional' || of?.absence === 'discarding'
     ? of.endedAt !== undefined
     : of?.absence === 'stopping' || of?.absence === 'stopped'
+/** Whether the actor is in its shard's census, as its tallies count it. A stopped actor is not. */
+export const isCounted = (of: Tagged): boolean => of !== undefined && of.absence === undefined
 /** Whether lists show the name: it belongs to a living actor, or to a stopped actor. */
-export const isTaken = (of: Tagged): boolean => of !== undefined && (of.absence === undefined || isKept(of))
+export const isTaken = (of: Tagged): boolean => isCounted(of) || isKept(of)
 
 /** Where a record is: the ordinal of its journal, and the number of its block. */
 export type BlockPosition = readonly [ordinal: number, block: number]

@@ -35,8 +35,8 @@ import {
   type EncodedRecord,
   encodeBlock,
   encodeSnapshot,
+  isCounted,
   isEnding,
-  isTaken,
   isTombstone,
   NEVER,
   PART_BYTES,
@@ -264,7 +264,7 @@ class Conversion implements ConvertedBackup {
     const key = shards.keyOf(actor)
     const fresh = { key, options: this.#optionsOf(actor), epoch: this.#epoch + 1, owner: null, restarts: 0 }
     const shard: ShardEntry = shards.get(key) ?? { ...fresh, segments: [], status: { kind: 'running' } }
-    const count = (shard.census?.count ?? 0) + Number(isTaken(tags))
+    const count = (shard.census?.count ?? 0) + Number(isCounted(tags))
     shards.set(key, {
       ...shard,
       ...(version > (shard.version ?? 0) && { version }), // [owner-can-read-state]

@@ -4,7 +4,7 @@
 // - [recount-before-compaction] No inherited segment is compacted until its shard is counted. The copies would be taken for
 //   actors that were created after the switch, which have their own tallies.
 
-import { isTaken } from '../../../../checkpoint/records/records.ts'
+import { isCounted } from '../../../../checkpoint/records/records.ts'
 import { type ActorKey, typeOfActor } from '../../../../mesh/ids.ts'
 import { must } from '../../../../mesh/invariant.ts'
 import type { ShardEntry } from '../../../../mesh/registry/types.ts'
@@ -38,7 +38,7 @@ export async function recount(
       const count = async (name: ActorKey): Promise<void> => {
         const own = counts.get(registryOf(mesh).shards.keyOf(name))
         const newest = own && (await newestOf(reader, name, own.inherited, own.shard))
-        if (own && newest?.journal === extent.journal && isTaken(newest)) own.count++
+        if (own && newest?.journal === extent.journal && isCounted(newest)) own.count++
       }
       for await (const names of pagesOfNames(reader, extent, `${type}/`)) {
         await mesh.background.spend('compaction', names.length)

@@ -10,8 +10,8 @@ import {
   type BlockEntry,
   encodeBlock,
   encodeSnapshot,
+  isCounted,
   isFreed,
-  isTaken,
   isTombstone,
   type RecordPart,
   readHeader,
@@ -62,7 +62,7 @@ export class BackupFilter {
   /** By actor, the snapshot before which nothing is kept: a tombstone, or the newest one of the dead letters or an outbox. */
   readonly #firsts = new Map<ActorKey, RecordVersion>()
   /** By actor of an uncounted shard, its newest record that says whether it counts. */
-  readonly #newest = new Map<ActorKey, RecordVersion & { readonly isTaken: boolean }>()
+  readonly #newest = new Map<ActorKey, RecordVersion & { readonly isCounted: boolean }>()
   /** The parts of tombstones whose last part is still to come. */
   readonly #begun = new Map<ActorKey, readonly RecordPart[]>()
 
@@ -81,7 +81,7 @@ export class BackupFilter {
         isUncounted(this.#table.shards.of(actor)!) &&
         compare(version, this.#newest.get(actor) ?? version) >= 0
       )
-        this.#newest.set(actor, { ...version, isTaken: isTaken(tags ?? {}) })
+        this.#newest.set(actor, { ...version, isCounted: isCounted(tags ?? {}) })
       if (kind === 'delta') continue
       this.#incarnations.set(actor, Math.max(incarnation, this.#incarnations.get(actor) ?? 0))
       if (!isTombstone(tags) && actor !== DEAD_LETTERS && !isAppOutbox(actor)) continue
@@ -95,8 +95,8 @@ export class BackupFilter {
    */
   endSurvey(): void {
     const { shards } = this.#table
-    const taken = this.#newest.keys().filter((actor) => this.#newest.get(actor)!.isTaken)
-    const byShard = Map.groupBy(taken, (actor) => shards.keyOf(actor))
+    const counted = this.#newest.keys().filter((actor) => this.#newest.get(actor)!.isCounted)
+    const byShard = Map.groupBy(counted, (actor) => shards.keyOf(actor))
     for (const shard of [...shards.values()].filter(isUncounted)) {
       const census = { count: byShard.get(shard.key)?.length ?? 0, tallies: shard.census!.tallies }
       shards.set(shard.key, { ...shard, census })
