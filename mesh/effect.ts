@@ -112,7 +112,7 @@ export type Effect =
   | { readonly type: 'confirmed'; readonly token: number }
   /** Everything issued under `old` is void, and its open tokens get no answer. */
   | { readonly type: 'fenced'; readonly old: BootId; readonly boot: BootId }
-  | { readonly type: 'rolled'; readonly from: LogKey; readonly to: LogKey }
+  | { readonly type: 'rolled'; readonly from: LogKey }
   /** This store has sealed a journal, because the head recovers its writer. */
   | { readonly type: 'sealed'; readonly journal: LogKey }
   /** The head suggests to move a shard of this boot, unless the shard is busy. */

@@ -13,6 +13,8 @@
 // - [unknown-only-rolls] If a replica does not know the journal any more, the journal is rolled, but the boot never ends
 //   because of that: this peer still has the data. Only `logSealed` and the registry tell whether others consider this
 //   boot over.
+// - [unused-journal-closes] A journal whose class neither a type nor a shard of this boot has any more is closed, without a
+//   successor. A recovery seals every open journal, so the former replicas of a type would otherwise still decide its failover.
 
 import type { Env } from './env.ts'
 import type { LogKey, PeerId } from './ids.ts'
@@ -22,7 +24,7 @@ import { added, isMostlyHistory, journalBytesFor, NOTHING, type Size } from './l
 import { LogWriter } from './logs/writer.ts'
 import type { LogMessage } from './messages.ts'
 import type { MeshParts } from './parts.ts'
-import { classKey } from './registry/class.ts'
+import { classKey, sameClass } from './registry/class.ts'
 import type { MeshSettings } from './settings.ts'
 
 interface WrittenJournal {
@@ -54,6 +56,8 @@ export class Journals {
   readonly #written = new Map<LogKey, WrittenJournal>()
   readonly #opening = new Map<string, OpeningJournal>()
   readonly #retryAt = new Map<string, number>()
+  /** The classes that were in use when a journal was opened for them. */
+  readonly #used = new Set<string>()
 
   /** `fenced`: a replica has sealed a journal of this boot. */
   constructor(parts: MeshParts, fenced: () => void) {
@@ -129,12 +133,34 @@ export class Journals {
   tick(): void {
     for (const [key, journal] of this.#written) {
       journal.writer.tick()
+      if (journal.state === 'current' && this.#isFormer(journal.class)) this.#drain(journal) // [unused-journal-closes]
       // [close-at-acked-length]: if the majority is lost, the unacknowledged records are not waited for, but written
       // again into the next journal.
       if (journal.state === 'draining' && this.#mayClose(journal)) this.#close(key, journal)
       else if (journal.state === 'current' && journal.lost.size > 0) this.roll(key)
       if (journal.state === 'current' && !journal.alive.known) this.#measure(key, journal)
     }
+  }
+
+  #isFormer(journalClass: JournalClass): boolean {
+    return this.#used.has(classKey(journalClass)) && !this.#isInUse(journalClass)
+  }
+
+  #isInUse(journalClass: JournalClass): boolean {
+    const shards = this.#parts.follower.state?.shards
+    if (shards === undefined) return false
+    return (
+      shards.types.values().some(({ options }) => sameClass(options.class, journalClass)) ||
+      shards
+        .values()
+        .some(({ owner, options }) => owner === this.#env.boot && sameClass(options.class, journalClass))
+    )
+  }
+
+  #drain(journal: WrittenJournal): void {
+    journal.state = 'draining'
+    journal.drainingSince = this.#env.now
+    this.#env.emit({ type: 'rolled', from: journal.writer.key })
   }
 
   /** A moving shard is unavailable until its older journals are closed, so a move shortens their drain time. */
@@ -181,6 +207,7 @@ export class Journals {
     const name = classKey(journalClass)
     const opening: OpeningJournal = { class: journalClass, tokens }
     this.#opening.set(name, opening)
+    if (this.#isInUse(journalClass)) this.#used.add(name)
     env.createLog((key) => {
       if (env.boot !== boot) return env.drop(key)
       opening.key = key
@@ -242,11 +269,7 @@ export class Journals {
       state: 'current',
       drainingSince: 0,
     })
-    if (old) {
-      old.state = 'draining'
-      old.drainingSince = env.now
-      env.emit({ type: 'rolled', from: old.writer.key, to: key })
-    }
+    if (old) this.#drain(old)
     for (const token of opening.tokens) env.emit({ type: 'journalOpened', token, key, class: entry.class })
   }
 

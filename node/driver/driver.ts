@@ -151,7 +151,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #registryListeners: ((state: RegistryState) => void)[] = []
   readonly #wayListeners: ((peer: PeerId, way: Reachability) => void)[] = []
   readonly #fencedListeners: ((old: BootId, boot: BootId) => void)[] = []
-  readonly #rolledListeners: ((from: LogKey, to: LogKey) => void)[] = []
+  readonly #rolledListeners: ((from: LogKey) => void)[] = []
   #mayMove: (actor: ActorKey) => boolean = () => true
   #sealed: (journal: LogKey) => void = () => {}
   #left: ((isFinished: boolean) => void) | undefined
@@ -502,7 +502,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   onFenced(listener: (old: BootId, boot: BootId) => void): void {
     this.#fencedListeners.push(listener)
   }
-  onRolled(listener: (from: LogKey, to: LogKey) => void): void {
+  onRolled(listener: (from: LogKey) => void): void {
     this.#rolledListeners.push(listener)
   }
 
@@ -694,7 +694,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'confirmed':
         return this.#pending.resolve(effect.token, undefined)
       case 'rolled':
-        return this.#rolled(effect.from, effect.to)
+        return this.#rolled(effect.from)
       case 'sealed':
         return this.#sealed(effect.journal)
       case 'fenced':
@@ -756,10 +756,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     return new Promise<Result>((resolve, reject) => this.#input(input(this.#pending.add(resolve, reject))))
   }
 
-  #rolled(from: LogKey, to: LogKey): void {
+  #rolled(from: LogKey): void {
     const journal = this.#journals.get(from)
     if (journal) journal.rolled = true
-    for (const listener of this.#rolledListeners) listener(from, to)
+    for (const listener of this.#rolledListeners) listener(from)
   }
 
   #fenced(old: BootId, boot: BootId): void {

@@ -178,8 +178,8 @@ export interface MeshHandle extends Stoppable {
   onCutOff(listener: () => void): void
   /** This boot was fenced: drop every actor at once, and acknowledge nothing more. `boot` is the new one. */
   onFenced(listener: (old: BootId, boot: BootId) => void): void
-  /** A journal was rolled: actors whose newest record is in `from` should be copied into `to` in the background. */
-  onRolled(listener: (from: LogKey, to: LogKey) => void): void
+  /** A journal was rolled: actors whose newest record is in `from` should be copied into the next journal in the background. */
+  onRolled(listener: (from: LogKey) => void): void
   /** This store has sealed a journal, because the head recovers its writer. It may be reported again. */
   onSealed(listener: (journal: LogKey) => void): void
   /** Reports a bug that has halted one actor [bug-halts-one-actor]. */
