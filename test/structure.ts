@@ -103,7 +103,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     workflows: ['kv'],
     erasure: ['queries', 'kv'],
     workers: ['queries', 'workflows', 'connections', 'pools', 'rechecks'],
-    'release-check': ['intervals', 'queries', 'jobs', 'kv'],
+    'release-check': ['intervals', 'queries', 'jobs', 'kv', 'pools'],
   },
   'node/modules/queries': {
     rows: [],

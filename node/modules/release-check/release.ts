@@ -1,13 +1,14 @@
 // Tries a release on stored actors, apart from any mesh. It runs what a start runs before `onActivate`: `migrate`, the
 // constructor and `loadState`, and also the schema, the index functions and `migrateWork`. It never runs a hook or a method.
 
+import { decode } from '../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { nextMethodOf } from '../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, actorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { hasEnded, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { whyClassesConflict } from '../../../mesh/registry/shards.ts'
@@ -24,13 +25,14 @@ import { inPresentShape, whySchemaRefuses } from '../../kernel/execute/migration
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import type { App } from '../../kernel/type/actors-module.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
-import { isReserved } from '../../kernel/type/reserved.ts'
+import { isReserved, POOL_JOBS_TYPE } from '../../kernel/type/reserved.ts'
 import { argumentsFor, creatingCallFor, type StoredCall } from '../../kernel/type/stored-work.ts'
 import { capabilityOf, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { realClock } from '../../ports/real-world.ts'
 import { declaredIntervals } from '../intervals/declaration.ts'
 import { checkJobs } from '../jobs/declared-jobs.ts'
 import { KeyValue } from '../kv/kv.ts'
+import type { JobState } from '../pools/job-state.ts'
 import { makeIndexRef } from '../queries/reads/index-ref.ts'
 import { entriesIn } from '../queries/rows/index-entries.ts'
 import { declaredIndexes, indexesOf } from '../queries/rows/indexes.ts'
@@ -40,7 +42,7 @@ import { workflowsIn } from '../workflows/workflow-table.ts'
 import { type ReleaseProblem, type ReleaseTrial, unendedMigration } from './findings.ts'
 import { digestOf, digestsOf, type Outline, outlineOf } from './rows.ts'
 
-/** A stored send, alarm, workflow or dead letter. `isOwn`: the actor has scheduled it itself, so the method may be private. */
+/** A stored send, alarm, workflow, dead letter or job of a pool. `isOwn`: the actor has scheduled it itself, so the method may be private. */
 interface StoredTask {
   readonly what: string
   readonly target: ActorKey
@@ -270,12 +272,29 @@ function* workOf(actor: ActorKey, { taskQueue, state, absence }: ReplayedActor):
     yield { what, ...own, ...ofWorkflow(head, steps.values()) }
     if (head.next) yield { what, ...own, ...ofWorkflow(head.next, []) }
   }
+  if (typeOfActor(actor) === POOL_JOBS_TYPE) yield* inputsOf(nameOfActor(actor), state as JobState)
   if (actor !== DEAD_LETTERS) return
   for (const letter of lettersIn(state)) {
     const { id, target, origin } = letter
     const isOwn = (origin.alarm ?? origin.workflow ?? origin.call) !== undefined
     yield { what: `dead letter ${id}, for ${target},`, target, ...ofCall(letter), isOwn }
   }
+}
+
+/** One task for all the inputs that the job may still give to its workers. */
+function* inputsOf(name: string, job: JobState): Iterable<StoredTask> {
+  const { plan, inputs, retried, failures, isCancelled } = job
+  if (isCancelled || inputs.size + retried.size + failures.size === 0) return
+  const [version] = plan.versions
+  const convert: StoredTask['convert'] = (info, makeRef) => {
+    const convertOne = (args: Uint8Array) => argumentsFor(info, { method: 'work', args, version }, makeRef)
+    for (const { encoded } of inputs.values())
+      for (const input of decode(encoded) as Uint8Array[]) convertOne(input)
+    for (const input of retried.values()) convertOne(input)
+    for (const { input } of failures.values()) convertOne(input)
+  }
+  const target = actorKey(plan.type, 'pool-0')
+  yield { what: `the job "${name}" of a pool`, target, method: 'work', convert, isOwn: false }
 }
 
 function withRows(info: TypeInfo, state: object, trial: ReleaseTrial): ReleaseTrial {
