@@ -19,7 +19,7 @@ import type { HostServices } from '../../kernel/activation/shared/services.ts'
 import type { OutgoingCallInit } from '../../kernel/call/call-init.ts'
 import type { DeliveryOutcome } from '../../kernel/call/client.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
-import type { OutageListener } from '../../kernel/call/retries.ts'
+import { type OutageListener, postponedFor } from '../../kernel/call/retries.ts'
 import { NO_ARGUMENTS } from '../../kernel/call/target.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { causeOf } from '../../kernel/task-queue/failed-work.ts'
@@ -36,6 +36,10 @@ const PAUSE_FIRST_MS = 100
 const PAUSE_MOST_MS = 5000
 /** How often an assignment is repeated whose own calls got no answer in time. A send has as many attempts. */
 const MOST_INTERRUPTIONS = 5
+/** An assignment that has met outages for this long waits for a person, as when no peer has a class that `work` calls. */
+const STUCK_AFTER_MS = 5 * 60_000
+/** An outage shows again after the longest pause, and the timeout of a call from `work`. A later one has another cause. */
+const SAME_OUTAGE_MS = postponedFor(Number.POSITIVE_INFINITY) + 2 * DEFAULT_TIMEOUT_MS
 /** Refusals that end an assignment, because no repeat under its number could run. */
 const FINAL_CODES: ReadonlySet<string | undefined> = new Set([
   'QUARANTINED',
@@ -138,7 +142,9 @@ export class Lane {
   }
 
   async #join(): Promise<void> {
-    const onOutage: OutageListener = (why, keepsFailing) => this.#noteOutage(why, keepsFailing)
+    const onOutage: OutageListener = (why, keepsFailing) => {
+      if (!this.problem?.needsRepair) this.#noteOutage(why, keepsFailing)
+    }
     const outcome = await this.#call({ method: 'joinPool', args: encode([]), onOutage })
     if (outcome.result === undefined) return this.#rest(outcome)
     this.#kind = decode(outcome.result) as WorkerKind
@@ -211,7 +217,7 @@ export class Lane {
   /** Repeats the call until the input has an outcome. `isSuspect`: the input may have ended a worker or a peer before. */
   async #runAssignment(item: Item, { ticket }: Assignment, isSuspect: boolean): Promise<void> {
     const { ended } = this.#parts
-    const onOutage = (why: string | undefined): void => this.#noteOutage(why)
+    const onOutage = this.#listenerForAssignment()
     let interruptions = 0
     while (!ended.aborted) {
       this.running = 1
@@ -236,6 +242,21 @@ export class Lane {
         return this.#rest(outcome)
       }
       await this.#rest(outcome)
+    }
+  }
+
+  /** The call of an assignment has no timeout. Without this listener, a `map` would wait for ever for an actor that cannot run. */
+  #listenerForAssignment(): OutageListener {
+    const { clock } = this.#parts.services
+    let firstAt = 0
+    let lastAt = Number.NEGATIVE_INFINITY
+    return (why) => {
+      const now = clock.now()
+      if (why !== undefined) {
+        if (now - lastAt > SAME_OUTAGE_MS) firstAt = now
+        lastAt = now
+      }
+      this.#noteOutage(why, now - firstAt >= STUCK_AFTER_MS)
     }
   }
 
@@ -298,7 +319,6 @@ export class Lane {
   }
 
   #noteOutage(why: string | undefined, needsRepair = false): void {
-    if (this.problem?.needsRepair) return
     this.problem = why === undefined ? undefined : { why: `${this.key} is unavailable: ${why}`, needsRepair }
     this.#parts.changed()
   }

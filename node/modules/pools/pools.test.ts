@@ -161,6 +161,40 @@ describe('map', () => {
     expect(failuresLeft).toBeLessThan(0)
   })
 
+  test.each([true, false])(
+    'throws if `work` waits for an actor that no peer can run (read: %s)',
+    async (read) => {
+      class Forgotten extends Actor {
+        static readonly options = { methods: { one: { read: true } } }
+        one(): number {
+          return 1
+        }
+      }
+      class Asker extends PoolWorker {
+        static readonly options = { methods: { work: { read } } }
+        async work(n: number): Promise<number> {
+          return n + (await this.context.actor(Forgotten, 'a').one())
+        }
+      }
+      const mesh = await start({ actors: { Asker } })
+      const askers = pool(mesh.node, Asker, 2)
+      let thrown: unknown
+      collect(askers.map([1])).catch((error: unknown) => (thrown = error))
+      const job = await askers.submit('a', [1])
+      await mesh.advance('4 minutes')
+      expect(thrown).toBeUndefined()
+      await mesh.advance('4 minutes')
+      expect(thrown).toMatchObject({
+        code: 'ACTOR_UNAVAILABLE',
+        message: expect.stringContaining('Forgotten'),
+      })
+
+      await mesh.deploy({ actors: { Asker, Forgotten } })
+      await mesh.advance('2 minutes')
+      expect(await collect(job.results())).toEqual([2])
+    },
+  )
+
   test('[map-ends-with-caller] the job of a dead caller deletes itself', async () => {
     const mesh = await start({ actors: { Doubler }, peers: [{}, {}, {}, { host: false, keep: false }] })
     await pool(mesh.peer(3), Doubler, 1).map(upTo(10)).next()
