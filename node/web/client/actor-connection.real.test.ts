@@ -21,6 +21,33 @@ describe.each(['websocket', 'http'] as const)('over %s', (transport) => {
     expect((await log()).at(-1)).toBe('-bob 4000 bye')
   })
 
+  test.each([4000, undefined])(
+    '[last-messages-count] when the client is closed, after close(%s)',
+    async (code) => {
+      const { clientOf, log } = await play()
+      const client = clientOf('ada', { transport })
+      const connection = client.actor('Arena', 'a').connect()
+      await expect.poll(() => connection.status.live, SOON).toBe(true)
+      const texts = ['a', 'b', 'c'].map((letter) => letter.repeat(50_000))
+      for (const say of texts) connection.send({ say })
+      if (code) connection.close(code)
+      client.close()
+      expect(await connection.ended).toMatchObject({ code: code ?? 1000 })
+      await expect.poll(log, SOON).toEqual(['+ada', ...texts, `-ada ${code ?? 1000} `])
+    },
+  )
+
+  test('[last-messages-count] when they wait for a budget', async () => {
+    const { clientOf } = await play({ budget: { requestsPerSecond: 10 } })
+    const client = clientOf('ada', { transport })
+    const connection = client.actor('Board', 'a').connect()
+    await expect.poll(() => connection.status.live, SOON).toBe(true)
+    const texts = Array.from({ length: 620 }, (_, n) => String(n).padEnd(n < 550 ? 0 : 500))
+    for (const text of texts) connection.send(text)
+    client.close()
+    await expect.poll(() => onPost.mock.calls.flat(), SOON).toEqual(texts)
+  })
+
   test.each(['dies', 'closes'])('it goes on as the same connection when its gateway %s', async (how) => {
     const { clientOf, first, log } = await play()
     const connection = clientOf('ada', { transport }).actor('Arena', 'a').connect()
@@ -129,6 +156,15 @@ test('a connection that is closed without a gateway says that its last messages 
   first.kill()
   connection.send({ say: 'last' })
   connection.close()
+  expect(await connection.ended).toMatchObject({ code: 1006 })
+})
+
+test('so does one whose client is closed before it has opened', async () => {
+  const client = (await play()).clientOf('ada')
+  const connection = client.actor('Arena', 'a').connect()
+  connection.send({ say: 'last' })
+  connection.close()
+  client.close()
   expect(await connection.ended).toMatchObject({ code: 1006 })
 })
 

@@ -5,7 +5,8 @@ import type { ClientMessage } from '../http/protocol.ts'
 /** Messages keep their order. The first is a `hello`, and the second waits for its answer. */
 export interface GatewayLine {
   send(message: ClientMessage, body?: string): void
-  close(): void
+  /** `isFinal`: no other line will repeat what was sent, so it must still arrive [last-messages-count]. */
+  close(isFinal?: boolean): void
 }
 
 export interface LineTarget {
@@ -46,14 +47,14 @@ export function either(first: Connect, second: Connect): Connect {
     let fallBack: (() => void) | undefined
     let isDecided = false
     let reason: unknown
-    const closeExcept = (kept?: Connect): void => {
+    const closeExcept = (kept?: Connect, isFinal?: boolean): void => {
       isDecided = true
       fallBack = undefined
       clearTimeout(timer)
-      for (const connect of open.keys()) if (connect !== kept) drop(connect)
+      for (const connect of open.keys()) if (connect !== kept) drop(connect, isFinal)
     }
-    const drop = (connect: Connect): void => {
-      open.get(connect)?.close()
+    const drop = (connect: Connect, isFinal?: boolean): void => {
+      open.get(connect)?.close(isFinal)
       open.delete(connect)
     }
     const begin = (connect: Connect): GatewayLine => {
@@ -90,7 +91,7 @@ export function either(first: Connect, second: Connect): Connect {
           fallBack() // this runtime lacks the transport, or the page may not use it
         }
       },
-      close: () => closeExcept(),
+      close: (isFinal) => closeExcept(undefined, isFinal),
     }
   }
 }

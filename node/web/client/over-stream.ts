@@ -41,9 +41,12 @@ export const overStream: Connect = ({ url, room, onMessage, onLost }) => {
   /** A ping has come since the last batch left. */
   let isPongDue = false
   let isPonging = false
+  /** The stream stays open, unheard, while the last batches leave: the gateway takes none without it. */
+  let isClosed = false
 
   const lose = (cause: unknown): void => {
-    if (!signal.aborted) onLost(cause)
+    if (isClosed) closing.abort()
+    else onLost(cause)
   }
   const post = (
     to: string,
@@ -67,7 +70,7 @@ export const overStream: Connect = ({ url, room, onMessage, onLost }) => {
         if (signal.aborted) return
         if (event === 'address') address = data
         else if (event === 'ping') pong(data).catch(lose)
-        else {
+        else if (!isClosed) {
           if (data.startsWith('{')) maxBytes ??= JSON.parse(data.split('\n', 1)[0]!).maxMessageBytes
           onMessage(data)
         }
@@ -97,6 +100,7 @@ export const overStream: Connect = ({ url, room, onMessage, onLost }) => {
     do await deliver(nextBatch())
     while (waiting.length > 0)
     isPosting = false
+    if (isClosed) closing.abort()
   }
 
   function nextBatch(): string {
@@ -143,7 +147,10 @@ export const overStream: Connect = ({ url, room, onMessage, onLost }) => {
       waiting.push(...piecesOf(text))
       flush().catch(lose)
     },
-    close: () => closing.abort(),
+    close(isFinal) {
+      isClosed = true
+      if (!(isFinal && isPosting)) closing.abort()
+    },
   }
 }
 

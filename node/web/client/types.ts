@@ -23,7 +23,7 @@ export interface Client<Gateway extends HasApi> {
   ): ClientList<ListsOf<Gateway>[Name]['row']>
   /** Without Better Auth, call it after this page has signed in or out. Watches drop their values and begin anew. Later calls are the new user's. */
   loginChanged(): void
-  /** Ends all watches and connections, and rejects open and later calls with CLIENT_CLOSED. It waits for nothing: to deliver a connection's last messages, first close that, and await its `ended`. */
+  /** Ends all watches and connections, and rejects open and later calls with CLIENT_CLOSED. What an open connection has sent still leaves. To know that it has arrived, first close that connection, and await its `ended`. */
   close(): void
 }
 
