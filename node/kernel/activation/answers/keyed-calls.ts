@@ -154,7 +154,7 @@ function tooMany({ actor }: CallFrame, key: CallKey): Answer {
   return refusal(
     new MeshError(
       'TOO_MANY_KEYS',
-      `${actor} has no room for more idempotency keys and sessions${whose}. Call again when older ones have expired, use one session for many calls, or return smaller results`,
+      `${actor} has no room for more idempotency keys${whose}. Call again when older ones have expired, spread the calls over more actors, or return smaller results`,
     ),
   )
 }
