@@ -4,7 +4,7 @@
 
 import { types } from 'node:util'
 import { asBuffer } from '../../../checkpoint/cbor-reader.ts'
-import { COLLIDING, wouldCrowd } from '../../../checkpoint/collisions.ts'
+import { COLLIDING, collide, wouldCrowd } from '../../../checkpoint/collisions.ts'
 import { classHere, typeOf } from '../../../checkpoint/realms.ts'
 import { isIndex, isOrdinary, listWithHoles, MAX_HOLES } from '../../../checkpoint/records/checked.ts'
 import { checkUser, encode, memberPath, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
@@ -121,6 +121,8 @@ function ofTables(before: object, after: object): Patch | undefined {
   if (isCollection && !(after instanceof Map || after instanceof Set)) return [VALUE, after] // `after` is of another realm
   const [had, keys] = [keysOf(before), keysOf(after)]
   if (isCollection && (had.some(isObject) || keys.some(isObject))) {
+    // A patch of entries does not show its keys to `checkPatch`, which has to refuse those that collide.
+    if (collide(keys) && !collide(had)) return [VALUE, after]
     const patch = ofLists(entriesOf(before), entriesOf(after as Collection))
     return patch && (patch[0] === VALUE ? [VALUE, after] : [ENTRIES, patch])
   }

@@ -479,6 +479,17 @@ test('a list cannot get too many holes, even a few at a time', () => {
   for (const change of unfit) expect(() => recorded(state, change)).toThrow(/10001 holes .* use a Map/)
 })
 
+test('a Set with an object cannot get too many colliding keys, even a few at a time', () => {
+  const colliding = (n: number) => (BigInt(n) << 64n) + 1n
+  const state = { seen: new Set<unknown>([{}, ...Array.from({ length: 120 }, (_, n) => colliding(n))]) }
+  const adding = (keys: unknown[]) => (of: typeof state) => {
+    of.seen = new Set([...of.seen, ...keys])
+  }
+  const more = Array.from({ length: 20 }, (_, n) => 120 + n)
+  expect(recorded(state, adding(more.map(String))).state.seen.size).toBe(141)
+  expect(() => recorded(state, adding(more.map(colliding)))).toThrow('keys that collide')
+})
+
 test('a result may hold parts of the state anywhere, and is refused if it has no end', () => {
   const draft = draftOf({ rows: [{ n: 1, at: new Date(0) }], tags: new Set(['x']) })
   const { rows, tags } = draft.state as { rows: { n: number; at: Date }[]; tags: Set<string> }
