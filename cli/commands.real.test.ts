@@ -118,6 +118,12 @@ test('actors: a list that may lack some says why, and exits with 10', async () =
     out: expect.stringContaining('Counter/visits'),
     err: 'mesh: actors may be missing: no replica answers\n',
   })
+  const { out, err } = await cli(['actors', '--all', '--json'], { node })
+  expect(JSON.parse(out)).toEqual(node.currentActors)
+  expect(JSON.parse(err).error).toEqual({
+    code: 'MESH_UNAVAILABLE',
+    message: 'actors may be missing: no replica answers',
+  })
 })
 
 test('call: arguments are JSON or bare words, the result is JSON', async () => {
@@ -395,6 +401,9 @@ test.each([
   expect({ code, out }).toEqual({ code: 2, out: '' })
   expect(err).toMatch(/^mesh: .+\n$/)
   expect(err).toContain(says)
+  const forPrograms = await cli([...argv, '--json'])
+  expect(forPrograms.code).toBe(2)
+  expect(JSON.parse(forPrograms.err).error.message).toContain(says)
 })
 
 test('the help fits one screen, has all commands and no others, and exits 0', async () => {

@@ -3,7 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../node/api/close.ts'
 import { Actor, type ActorClass, createNode, type Workflow } from '../node/index.ts'
-import { cli, tempDir } from './test-support/run-cli.ts'
+import { cli, startCli, tempDir } from './test-support/run-cli.ts'
 
 class Account extends Actor<{ cents: number }> {
   static readonly options = { methods: { give: { transaction: true } } }
@@ -104,6 +104,17 @@ test('an export counts the work that it leaves behind', async () => {
     expect.stringContaining('leaves behind 1 alarm, 1 send, 1 workflow.'),
   ])
   expect(await exported('--after', 'nonsense')).toMatchObject({ code: 2, lines: [] })
+})
+
+test('an export that Ctrl-C ends says that it is not whole', async () => {
+  const { account, dataDir } = await stage()
+  await account('ada').put(1)
+  const flushed = Promise.withResolvers<void>()
+  const run = startCli(['export', 'Account', '--json', '--data-dir', dataDir], { flushed: flushed.promise })
+  await expect.poll(run.signal, { interval: 1 }).toBe(true)
+  flushed.resolve()
+  expect(await run.exit).toBe(130)
+  expect(JSON.parse(run.err()).error.code).toBe('INTERRUPTED')
 })
 
 test('an export has the present version of each state that can be migrated', async () => {

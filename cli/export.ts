@@ -2,9 +2,8 @@
 
 import { StringDecoder } from 'node:string_decoder'
 import type { ExportEnd } from '../node/modules/queries/index.ts'
-import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
-import { UsageError } from './helpers/errors.ts'
+import { InterruptedError, sayIncomplete, UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
 import { count, wrap } from './helpers/output.ts'
@@ -67,25 +66,24 @@ Without --follow, all states are of one moment, with every call that was answere
       await written.finally(forget)
       await io.flushed()
     }
-    if (end !== undefined) return report(io, end)
-    return follow ? EXIT.ok : EXIT.interrupted
+    if (end !== undefined) return report(run, end)
+    if (follow) return EXIT.ok
+    throw new InterruptedError('the export has stopped before its end, so states may be missing', [])
   },
 }
 
 function report(
-  io: Io,
+  run: CommandRun,
   { leftBehind: { alarms, sends, workflows, calls }, unreadable }: ExportEnd,
 ): ExitCode {
   const kinds = Object.entries({ alarm: alarms, send: sends, workflow: workflows, 'half-done call': calls })
   const left = kinds.flatMap(([kind, number]) => (number > 0 ? count(number, kind) : []))
-  const notes = [
-    ...(left.length > 0
-      ? [`an export has only states, and leaves behind ${left.join(', ')}. "mesh backup" takes them along`]
-      : []),
-    ...unreadable.map((why) => `left out, because its records cannot be read: ${printable(why)}`),
-  ]
-  for (const note of notes) io.err(wrap(note, '  ', 'mesh: '))
-  return unreadable.length > 0 ? EXIT.failed : EXIT.ok
+  const note = `an export has only states, and leaves behind ${left.join(', ')}. "mesh backup" takes them along`
+  if (left.length > 0) run.io.err(wrap(note, '  ', 'mesh: '))
+  if (unreadable.length === 0) return EXIT.ok
+  const reasons = unreadable.map((why) => `left out, because its records cannot be read: ${why}`)
+  sayIncomplete(run, 'INTERNAL', reasons)
+  return EXIT.failed
 }
 
 async function exportOne(run: CommandRun): Promise<undefined> {

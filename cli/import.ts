@@ -15,7 +15,7 @@ import { ControlError, type WireError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
-import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
+import { type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { type Chunks, type LineSource, REQUEST_BYTES, sourceOf } from './helpers/input-lines.ts'
 import { type InputObject, objectsIn } from './helpers/input-objects.ts'
 import { waitFor } from './helpers/interrupts.ts'
@@ -223,7 +223,5 @@ function report(run: CommandRun, { failed, ...counts }: ImportTotals): ExitCode 
     skipped > 0 && `skipped ${skipped} (${why})`,
   ]
   run.print({ ...counts, failed: errors }, () => `${parts.filter(Boolean).join(', ')}\n`)
-  const code = errors[0] && exitCodeOf(errors[0].code)
-  // The code for a wrong value promises that nothing was done.
-  return code === EXIT.usage && imported + deleted > 0 ? EXIT.failed : code
+  return errors[0] && exitCodeOf(errors[0].code, { hasBegun: imported + deleted > 0 })
 }

@@ -15,7 +15,7 @@ import { fixHeapGrowth } from '../node/ports/heap-flags.ts'
 import { loadCommands } from './commands.ts'
 import { stepsText } from './helpers/advice.ts'
 import { TESTNET_DIR } from './helpers/command.ts'
-import { InterruptedError, viewError } from './helpers/errors.ts'
+import { errorJson, InterruptedError, viewError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { type CliServices, guarded, type Io, processIo } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
@@ -121,7 +121,7 @@ function report(
   // The message of a method's own error is printed unchanged.
   const line = flags.verbose || view.thrown ? view.line : withNames(view.line, shortId)
   const { code, executed, actor } = view
-  if (flags.json) io.err(`${JSON.stringify({ error: { code, message: view.line, executed, actor } })}\n`)
+  if (flags.json) io.err(errorJson({ code, message: view.line, executed, actor }))
   else if (io.isErrTty) io.err(wrap(line, '  ', 'mesh: '))
   else io.err(`mesh: ${printable(line)}\n`)
   if (error instanceof InterruptedError) {
@@ -133,5 +133,5 @@ function report(
       `For the testnet here, give --data-dir ${TESTNET_DIR}/peer-<n>. "mesh testnet ls" says which peers run.\n`,
     )
   if (flags.verbose && view.stack !== undefined) io.err(`${view.stack}\n`)
-  return exitCodeOf(view.code, view.thrown)
+  return exitCodeOf(code, { thrown: view.thrown, hasBegun: executed === 'unknown' })
 }

@@ -79,9 +79,32 @@ test('[results-outlast-their-reading]: only --take forgets results, once they ar
   expect(await take.exit).toBe(0)
   expect(await node.admin.pools.progress('march')).toMatchObject({ done: 2, unread: 0 })
   expect(await mesh('pool march --results')).toMatchObject({
+    code: 1,
     out: '',
     err: expect.stringContaining('2 results were taken before'),
   })
+  expect((await mesh('pool march --take')).code).toBe(0)
+})
+
+test('a --take that another reader overtakes does not claim that nothing was done', async () => {
+  const { node, mesh, start } = await startMesh()
+  const hasPage = Promise.withResolvers<void>()
+  async function* input(): AsyncGenerator<Buffer> {
+    yield Buffer.from('1\n')
+    await hasPage.promise
+    yield Buffer.from('2\n')
+  }
+  const submit = start('submit Echo --name march', { input: input() })
+  await expect.poll(() => node.admin.pools.list(), SOON).toMatchObject([{ done: 1 }])
+  const flushed = Promise.withResolvers<void>()
+  const slow = start('pool march --take', { flushed: flushed.promise })
+  await expect.poll(slow.out, SOON).toContain('"value"')
+  hasPage.resolve()
+  await submit.exit
+  expect((await mesh('pool march --take')).code).toBe(0)
+  flushed.resolve()
+  expect(await slow.exit).toBe(1)
+  expect(slow.err()).toContain('another reader has taken')
 })
 
 test('failed inputs are listed with worker and error, and can be retried or skipped', async () => {
@@ -149,7 +172,7 @@ test('a pipe is submitted as it comes, and a broken one goes on without counting
   const first = start('submit Echo --name march', { input: input() })
   await expect.poll(() => node.admin.pools.list(), SOON).toMatchObject([{ done: 1, hasAllInputs: false }])
   hasResult.resolve()
-  expect(await first.exit).toBe(2)
+  expect(await first.exit).toBe(1)
   expect(first.err()).toMatch(/line 3: .* submit the inputs again from the first, with --name march/)
   expect((await mesh('submit Echo --name march', { input: '1\n20\n3\n' })).code).toBe(0)
   expect(await valuesOf('pool march --results')).toEqual([1, 20, 3])

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Option } from 'commander'
 import type { PoolProgress } from '../node/api/pools.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
+import { ControlError } from '../node/ops/control/wire.ts'
 import { type NextStep, stepsText } from './helpers/advice.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
@@ -36,7 +37,10 @@ type Action = (job: Job) => Promise<ExitCode | undefined>
 
 /** Each is a flag, with its help. */
 const ACTIONS = {
-  results: ['write its results as JSON lines, until it ends', (job) => writeResults(job, false)],
+  results: [
+    'write its results as JSON lines, until it ends; exit with 1 if some are missing',
+    (job) => writeResults(job, false),
+  ],
   take: ['the same, but the job forgets what is written', (job) => writeResults(job, true)],
   failed: ['list its failed inputs, with worker and error', listFailures],
   retry: ['try its failed inputs again', retry],
@@ -184,13 +188,17 @@ async function writeResults(job: Job, isTaking: boolean): Promise<ExitCode> {
     after = cursor
     written += results.length
     return 'again'
+  }).catch((error: unknown) => {
+    const hasBegun = written > 0 && error instanceof ControlError
+    throw hasBegun ? new ControlError({ ...error.wire, executed: 'unknown' }) : error
   })
   const taken = progress.done - written
   const missing =
     taken > 0 ? wrap(`${count(taken, 'result was', 'results were')} taken before, and not written now`) : ''
   const steps = progress.waitsFor === 'reader' ? stepsFor(run, name, '--take') : []
   if (!run.options().json) run.io.err(missing + (await endingText(job, progress, steps)))
-  return exitCodeOf(progress)
+  // A --take that goes on after an interruption has written the others itself.
+  return taken > 0 && !isTaking ? EXIT.failed : exitCodeOf(progress)
 }
 
 async function listFailures({ run, control, name }: Job): Promise<undefined> {

@@ -14,7 +14,7 @@ import {
 } from './helpers/archive-text.ts'
 import { withSource } from './helpers/backup-files.ts'
 import { argument, type CommandRun, type CommandSpec } from './helpers/command.ts'
-import { UsageError } from './helpers/errors.ts'
+import { errorJson, UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, duration, wrap } from './helpers/output.ts'
 import { parseCount } from './helpers/parse.ts'
@@ -75,7 +75,8 @@ async function restoreFrom(run: CommandRun, source: string): Promise<undefined> 
   const { dataDir, at, timeline, takeOver, json } = options
   // The first process of a container ignores signals for which it has no listener.
   const unlisten = run.io.onSignal(() => {
-    if (!json) run.io.err(`mesh: interrupted. Run the command again: it replaces what is in ${dataDir}\n`)
+    const message = `interrupted. Run the command again: it replaces what is in ${dataDir}`
+    run.io.err(json ? errorJson({ code: 'INTERRUPTED', message }) : `mesh: ${message}\n`)
     run.io.exit(EXIT.interrupted)
   })
   const restored = await withProgress(run, 'restoring', (onProgress) =>

@@ -122,7 +122,7 @@ async function feed(
     const { code, line } = viewError(error)
     if (after === undefined || FINAL.has(code)) throw error
     const message = `${line.replace(/\.$/, '')}. The job ${name} has only the earlier inputs. ${adviceToGoOn(name)}`
-    throw new ControlError({ code, message })
+    throw new ControlError({ code, message, executed: 'unknown' })
   }
 }
 

@@ -4,6 +4,7 @@ import { LARGEST_PAGE } from '../node/api/actor-list.ts'
 import type { OpenWorkflow, WorkflowPage } from '../node/api/workflow-types.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
+import { sayIncomplete } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { duration, table, wrap } from './helpers/output.ts'
 import { parseActor, parseCount } from './helpers/parse.ts'
@@ -50,9 +51,10 @@ export const workflowsCommand: CommandSpec = {
       .control(dataDir)
       .send('POST /v1/workflows', { type, method, after, limit })
     run.print(page, () => describe(page))
-    for (const why of page.unreadable ?? [])
-      run.io.err(wrap(`mesh: workflows may be missing: ${why}`, '  ', ''))
-    return page.unreadable ? EXIT.unavailable : EXIT.ok
+    if (!page.unreadable) return EXIT.ok
+    const reasons = page.unreadable.map((why) => `workflows may be missing: ${why}`)
+    sayIncomplete(run, 'MESH_UNAVAILABLE', reasons)
+    return EXIT.unavailable
   },
 }
 

@@ -5,9 +5,9 @@ import { withNames } from '../../mesh/peer-names.ts'
 import { LARGEST_PAGE } from '../../node/api/actor-list.ts'
 import type { ActorStatus } from '../../node/api/status.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from '../helpers/command.ts'
-import { UsageError } from '../helpers/errors.ts'
+import { sayIncomplete, UsageError } from '../helpers/errors.ts'
 import { EXIT } from '../helpers/exit-codes.ts'
-import { type Column, table, wrap } from '../helpers/output.ts'
+import { type Column, table } from '../helpers/output.ts'
 import { type NameOf, peerNames } from '../helpers/peers.ts'
 import { createCommand } from './create.ts'
 import { deleteCommand } from './delete.ts'
@@ -69,8 +69,8 @@ export const actorsCommand: CommandSpec = {
     else if (json) run.io.out('\n]\n')
     if (unreadable.size === 0) return EXIT.ok
     const nameOf = await peerNames(run)
-    for (const why of unreadable)
-      run.io.err(wrap(`mesh: actors may be missing: ${withNames(why, nameOf)}`, '  ', ''))
+    const reasons = [...unreadable].map((why) => `actors may be missing: ${withNames(why, nameOf)}`)
+    sayIncomplete(run, 'MESH_UNAVAILABLE', reasons)
     return EXIT.unavailable
   },
 }

@@ -104,7 +104,7 @@ async function restore(run: CommandRun, request: RestoreActorsRequest): Promise<
     const plan = await send(run, { ...request, dryRun: true })
     if (isNone(plan)) return restore(run, { ...request, dryRun: true })
     const deleted = request.deleteCreated ? `, and deletes ${plan.createdSince.count}` : ''
-    run.io.err(textOf(plan, { ...request, dryRun: true }))
+    if (run.io.isInteractive || !run.options().json) run.io.err(textOf(plan, { ...request, dryRun: true }))
     if (!request.force && plan.splitFrom.count + plan.unchecked.count > 0)
       throw new UsageError(
         'that may undo only a part of some transactions, so nothing was changed. To restore all the same, add --force',

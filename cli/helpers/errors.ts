@@ -3,6 +3,8 @@
 import { shortened } from '../../node/api/shortened.ts'
 import { ControlError, errorToWire, type WireError } from '../../node/ops/control/wire.ts'
 import type { NextStep } from './advice.ts'
+import type { CommandRun } from './command.ts'
+import { wrap } from './output.ts'
 
 /** A wrong flag, argument or value. */
 export class UsageError extends Error {
@@ -47,6 +49,22 @@ export interface ErrorView {
   /** The actor in which the error was thrown. For an error of a nested call, that is not the actor that was called. */
   readonly actor?: string
   readonly stack?: string
+}
+
+interface ErrorFields {
+  readonly code: string
+  readonly message: string
+  readonly executed?: string | undefined
+  readonly actor?: string | undefined
+}
+
+/** The line on stderr with --json. */
+export const errorJson = (error: ErrorFields): string => `${JSON.stringify({ error })}\n`
+
+/** Says why the output lacks something. With --json, all reasons are one error. */
+export function sayIncomplete(run: CommandRun, code: string, reasons: readonly string[]): void {
+  if (run.options().json) run.io.err(errorJson({ code, message: reasons.join('; ') }))
+  else for (const reason of reasons) run.io.err(wrap(reason, '  ', 'mesh: '))
 }
 
 export const oneLine = (text: string): string => text.replace(/\s*\n\s*/g, ' ').trim()

@@ -29,7 +29,7 @@ export const EXIT = {
   notFound: 12,
   /** The cursor has expired. Discard the export, and begin again without `--after`. */
   cursorExpired: 13,
-  /** Another actor has that unique value. Nothing was changed. */
+  /** Another actor has that unique value, so the change that needed it was refused. */
   taken: 14,
   /** `mesh check` has found problems. */
   unfit: 15,
@@ -85,6 +85,15 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
   }),
 )
 
-/** Finds the code for an error. `thrown`: a method threw it, and its code has no meaning for the mesh. */
-export const exitCodeOf = (errorCode: string, thrown = false): ExitCode =>
-  thrown ? EXIT.failed : (BY_ERROR_CODE.get(errorCode) ?? EXIT.failed)
+interface Circumstances {
+  /** A method threw the error, so its code has no meaning for the mesh. */
+  readonly thrown?: boolean
+  /** Something was or may have been done before the error. */
+  readonly hasBegun?: boolean
+}
+
+export function exitCodeOf(errorCode: string, { thrown, hasBegun }: Circumstances = {}): ExitCode {
+  const code = BY_ERROR_CODE.get(errorCode) ?? EXIT.failed
+  // The code for a wrong value promises that nothing was done.
+  return thrown || (hasBegun && code === EXIT.usage) ? EXIT.failed : code
+}

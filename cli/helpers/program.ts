@@ -1,10 +1,9 @@
-// Reads a command line with commander, which also prints the help and says what is wrong.
+// Reads a command line with commander, which also prints the help.
 
 import { Command, CommanderError } from 'commander'
-import { shortened } from '../../node/api/shortened.ts'
 import { ownRelease } from '../../node/entries.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './command.ts'
-import { oneLine } from './errors.ts'
+import { UsageError } from './errors.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
 import type { CliServices, Io } from './io.ts'
 import { overview } from './overview.ts'
@@ -35,8 +34,9 @@ export async function parseAndRun(
     return exitCode
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error
-    // commander has already printed it. A request for help or the version is no error.
-    return error.exitCode === 0 ? EXIT.ok : EXIT.usage
+    if (error.exitCode === 0) return EXIT.ok // A request for help or the version is no error.
+    if (error.code === 'commander.help') return EXIT.usage // A subcommand is missing, and commander has listed them.
+    throw new UsageError(error.message.replace(/^error: /, ''))
   }
 }
 
@@ -56,7 +56,7 @@ function newProgram(io: Io): Command {
     .configureOutput({
       writeOut: (text) => io.out(text),
       writeErr: (text) => io.err(text),
-      outputError: (text, write) => write(`mesh: ${oneLine(shortened(text).replace(/^error: /, ''))}\n`),
+      outputError: () => {}, // It is thrown too, and then printed like every other error.
     })
 }
 

@@ -17,7 +17,7 @@ export function timedOut(
 ): MeshError<'CALL_TIMEOUT'> {
   const more = isForAnother
     ? 'it was made by another call, which timed out. Give that call a longer timeout'
-    : `a method may hang, or peers with replicas of the actor may be lost. "${commandLine('mesh explain', [key])}" or node.admin.actors.explain says which. If the call only needs more time, use ref.with({ timeoutMs }). Without that, a caller waits as long as the method runs in a worker (isolation: 'worker'), or makes checkpoints`
+    : `a method may hang, or peers with replicas of the actor may be lost. "${commandLine('mesh explain', [key])}" or node.admin.actors.explain says which. If the call only needs more time, use ref.with({ timeoutMs }), or --timeout of "mesh call". Without that, a caller waits as long as the method runs in a worker (isolation: 'worker'), or makes checkpoints`
   const message = `${key}.${method} did not answer within ${Math.round(timeoutMs)} ms. It is aborted, but may have taken effect: ${more}`
   return new MeshError('CALL_TIMEOUT', message, { executed })
 }

@@ -23,6 +23,7 @@ import { knownNames } from '../../../../mesh/peer-names.ts'
 import { classKey } from '../../../../mesh/registry/class.ts'
 import { timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
+import { commandLine } from '../../../api/command-line.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../../api/history.ts'
 import { checkNames } from '../../../api/option-names.ts'
@@ -161,7 +162,7 @@ export class HistoryReader {
       )
     throw new MeshError(
       'BAD_INPUT',
-      `record ${record} of ${entry.key} is not kept, or has no state of its own. history() says which records are restorable`,
+      `record ${record} of ${entry.key} is not kept, or has no state of its own. "${commandLine('mesh actors history', [entry.key])}" or history() says which records are restorable`,
     )
   }
 
