@@ -20,6 +20,9 @@ class VirtualTimer {
   }
 }
 
+/** A smaller heap of timers is not worth a sweep. */
+const LEAST_SWEPT = 1024
+
 /** Events cause more events without end, and time hardly passes. */
 export class TooManyEvents extends Error {}
 
@@ -30,7 +33,9 @@ export class VirtualClock {
   #order = 0
   #events = 0
   /** A binary heap by (at, order). */
-  readonly #heap: VirtualTimer[] = []
+  #heap: VirtualTimer[] = []
+  /** The length of the heap at which `#sweep` runs next. */
+  #sweepAt = LEAST_SWEPT
 
   get now(): number {
     return this.#now
@@ -40,11 +45,17 @@ export class VirtualClock {
     return this.#events
   }
 
+  /** Number of timers that are set. */
+  get timers(): number {
+    return this.#heap.filter(({ cancelled }) => !cancelled).length
+  }
+
   set(delayMs: number, callback: () => void): { cancel(): void } {
     const sum = this.#now + Math.max(0, delayMs)
     // Rounding can swallow a tiny delay. Code that waits for the rest of a time-out would then wait again for ever.
     const at = delayMs > 0 && sum === this.#now ? sum * (1 + Number.EPSILON) : sum
     const timer = new VirtualTimer(at, this.#order++, callback)
+    if (this.#heap.length >= this.#sweepAt) this.#sweep()
     this.#push(timer)
     return timer
   }
@@ -107,6 +118,12 @@ export class VirtualClock {
       if (!next.cancelled) return next
     }
     return undefined
+  }
+
+  /** Drops cancelled timers, whose time may never come, with all that their callbacks keep. A sorted list is a heap. */
+  #sweep(): void {
+    this.#heap = this.#heap.filter(({ cancelled }) => !cancelled).sort((a, b) => (before(a, b) ? -1 : 1))
+    this.#sweepAt = Math.max(LEAST_SWEPT, 2 * this.#heap.length)
   }
 
   #push(timer: VirtualTimer): void {

@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events'
 import { Reference } from '../../checkpoint/records/reference.ts'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
+import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses } from '../../node/api/actor.ts'
 import type { WithCheckedClasses } from '../../node/api/class-checks.ts'
 import { MeshError } from '../../node/api/errors.ts'
@@ -12,6 +13,7 @@ import { type OpenServices, openServices } from '../../node/api/services.ts'
 import { invokeOf } from '../../node/kernel/call/ref.ts'
 import { watchStrayErrors } from '../../node/kernel/execute/stray-errors.ts'
 import { namesOf } from '../../node/kernel/type/type-names.ts'
+import type { ArchiveInit } from '../../node/modules/past/index.ts'
 import { type LogLine, logText } from '../../node/ops/observe/printable.ts'
 import { pollUntil } from '../../node/ports/timing.ts'
 import { endDates } from './actor-date.ts'
@@ -33,14 +35,30 @@ export function createTestMesh<Actors extends ActorClasses>(
   return startTestMesh(options as TestMeshOptions)
 }
 
-/** @internal The types of a saboteur reach into the runtime, and would need those of Node.js. */
-export async function startTestMesh(options: TestMeshOptions, saboteur?: Saboteur): Promise<TestMesh> {
+/** @internal What only our own tools give to a test mesh. */
+interface Harness {
+  readonly saboteur?: Saboteur
+  /** Of all peers but the test's own. */
+  readonly archive?: ArchiveInit
+  readonly settings?: Partial<MeshSettings>
+}
+
+/** @internal What only our own tools see of a test mesh. */
+export interface HarnessedMesh extends TestMesh {
+  /** Number of timers that all peers have set. */
+  readonly timers: number
+  /** The disk and the driver of a running peer. */
+  simulated(peer: number): SimPeer
+}
+
+/** @internal The types of a harness reach into the runtime, and would need those of Node.js. */
+export async function startTestMesh(options: TestMeshOptions, harness: Harness = {}): Promise<HarnessedMesh> {
   if (hasFakeTimers)
     throw new MeshError(
       'BAD_INPUT',
       'fake timers were on when actor-mesh/test was loaded, and a mesh needs the real ones. Import it before they begin, at the top of your file',
     )
-  return InProcessMesh.start(checkedOptions(options), saboteur)
+  return InProcessMesh.start(checkedOptions(options), harness)
 }
 
 /** The longest wait for a recovery. Each time-out of the protocol on the way to it is less than half of this. */
@@ -65,11 +83,12 @@ interface Machine {
   node: PeerNode | undefined
 }
 
-class InProcessMesh implements TestMesh {
+class InProcessMesh implements HarnessedMesh {
   readonly peers: readonly number[]
   readonly #sim: SimMesh
   readonly #time: MeshTime
   readonly #saboteur: Saboteur | undefined
+  readonly #archive: ArchiveInit | undefined
   readonly #log: (line: LogLine) => void
   /** The last one is the test's own. */
   readonly #machines: readonly Machine[]
@@ -90,8 +109,10 @@ class InProcessMesh implements TestMesh {
   #leaving: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ peers, own, now, patienceMs, seed, log }: TestMeshSettings, saboteur?: Saboteur) {
+  private constructor({ peers, own, now, patienceMs, seed, log }: TestMeshSettings, harness: Harness) {
+    const { saboteur, archive, settings = {} } = harness
     this.#saboteur = saboteur
+    this.#archive = archive
     this.peers = peers.map((_, index) => index)
     this.#spare = new Set(saboteur?.isTogether ? this.peers.slice(0, -1).map(nameOf) : [])
     this.#log = (line) => {
@@ -104,6 +125,7 @@ class InProcessMesh implements TestMesh {
     ].map((machine) => ({ ...machine, side: 0, node: undefined }))
     this.#sim = new SimMesh({
       seed,
+      settings,
       steady: true,
       wire: false,
       onStart: (peer) => this.#started(this.#machineOf(peer.id), peer),
@@ -113,7 +135,9 @@ class InProcessMesh implements TestMesh {
         const { labels = {}, resources, host = true, keep: canKeep = true } = options
         const canHost = host && !this.#spare.has(id)
         const offered = { ...(host && { cpu: CORES }), ...resources }
-        return { name, types: node!.runtime.parts.types.names, labels, resources: offered, canHost, canKeep }
+        const { parts, past } = node!.runtime
+        const archiving = past.archiver.isSet && { canArchive: true }
+        return { name, types: parts.types.names, labels, resources: offered, canHost, canKeep, ...archiving }
       },
       onEvent: (id, event) => this.#machineOf(id).node?.events.mesh(event),
     })
@@ -152,8 +176,8 @@ class InProcessMesh implements TestMesh {
     for (const { id } of this.#machines) this.#sim.diskSlowness.set(id, DISK_SLOWNESS)
   }
 
-  static async start(settings: TestMeshSettings, saboteur?: Saboteur): Promise<TestMesh> {
-    const mesh = new InProcessMesh(settings, saboteur)
+  static async start(settings: TestMeshSettings, harness: Harness): Promise<HarnessedMesh> {
+    const mesh = new InProcessMesh(settings, harness)
     try {
       for (const { options } of mesh.#machines) await mesh.#openServices(options)
       await mesh.#time.during('fault', mesh.#start())
@@ -185,6 +209,13 @@ class InProcessMesh implements TestMesh {
   }
   get now(): number {
     return this.#time.now
+  }
+  get timers(): number {
+    return this.#time.timers
+  }
+
+  simulated(peer: number): SimPeer {
+    return this.#nodeOf(peer).peer
   }
 
   peer(peer: number): MeshNode {
@@ -341,6 +372,7 @@ class InProcessMesh implements TestMesh {
       peer,
       actors,
       jobs: options.jobs,
+      archive: id === OWN_ID ? undefined : this.#archive,
       services: this.#services.get(options.services)!.services,
       time: this.#time,
       nameOf: (type) => this.#types.get(type),

@@ -9,6 +9,31 @@ import type { Need } from './time.ts'
 /** Lets time pass until the work is done. */
 export type RunUntilDone = (need: Need, work: Promise<unknown>) => Promise<unknown>
 
+/**
+ * What the test awaits from one peer. The disk of an ended process answers nothing, so whatever waits for it would keep the clock
+ * running for ever. A race with one promise for the peer's end would keep each result in memory until then.
+ */
+export class OpenWaits {
+  readonly #open = new Set<(error: Error) => void>()
+  #ended: Error | undefined
+
+  /** Settles like `work`, or rejects with the error of {@link end}. */
+  add(work: Promise<unknown>): Promise<unknown> {
+    const { promise, reject } = Promise.withResolvers<never>()
+    if (this.#ended) reject(this.#ended)
+    else this.#open.add(reject)
+    const forget = (): void => void this.#open.delete(reject)
+    work.then(forget, forget)
+    return Promise.race([work, promise])
+  }
+
+  end(error: Error): void {
+    this.#ended = error
+    for (const reject of this.#open) reject(error)
+    this.#open.clear()
+  }
+}
+
 /** The same object, whose methods pass their promises through `wait`. `items`: the need of its iterables. */
 export function driven<T extends object>(
   wait: RunUntilDone,

@@ -124,7 +124,7 @@ class CrashRun implements Saboteur {
 
   async play(options: TestMeshOptions, scenario: Scenario): Promise<this> {
     const lines: string[] = []
-    const mesh = await startTestMesh({ log: (line) => lines.push(line), ...options }, this)
+    const mesh = await startTestMesh({ log: (line) => lines.push(line), ...options }, { saboteur: this })
     try {
       await scenario(mesh, this.#crash)
     } catch (cause) {

@@ -31,7 +31,7 @@ import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
 import { Runtime, type RuntimeInit } from '../../node/runtime.ts'
 import { beginDates } from './actor-date.ts'
-import { driven, drivenSocket, drivenWatch, type RunUntilDone } from './driven.ts'
+import { driven, drivenSocket, drivenWatch, OpenWaits, type RunUntilDone } from './driven.ts'
 import { rowsOf, type SimPeer } from './mesh.ts'
 import { executorFor } from './runs.ts'
 import type { MeshTime } from './time.ts'
@@ -43,7 +43,7 @@ export interface AppWrappers {
   readonly transaction: <Result>(run: (life: AbortSignal) => Promise<Result>) => Promise<Result>
 }
 
-export interface PeerNodeInit extends Pick<RuntimeInit, 'jobs' | 'services'> {
+export interface PeerNodeInit extends Pick<RuntimeInit, 'archive' | 'jobs' | 'services'> {
   readonly name: string
   readonly peer: SimPeer
   readonly actors: ActorClasses
@@ -108,6 +108,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     name,
     peer,
     actors,
+    archive,
     jobs,
     services,
     time,
@@ -122,10 +123,8 @@ export class PeerNode extends BaseNode implements MeshNode {
     const warn = (fields: object, msg: string): void => log({ ...fields, msg })
     const events = new NodeEventSource(peer.id, (other) => peerRef(driver, other), warn)
     events.on('fenced', () => {}) // the test has made the fault, and needs no warning
-    // The disk of an ended process answers nothing, so whatever waits for it would keep the clock running for ever.
-    const gone = Promise.withResolvers<never>()
-    gone.promise.catch(() => {}) // perhaps nobody waits
-    const wait: RunUntilDone = (need, work) => time.during(need, Promise.race([work, gone.promise]))
+    const waits = new OpenWaits()
+    const wait: RunUntilDone = (need, work) => time.during(need, waits.add(work))
     const statusOf = (actor: ActorKey) => actorStatusOf(driver, runtime, actor)
     const wrapped: AppWrappers['invoke'] = wrap?.invoke ?? ((invoke) => invoke)
     const runtime: Runtime = new Runtime({
@@ -134,6 +133,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       rows: rowsOf(peer),
       clock: time.clock,
       types: actors,
+      archive,
       jobs,
       services,
       logger: { info: () => {}, warn },
@@ -190,7 +190,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     this.#kill = () => {
       kill()
       // In a later turn, so that the runtime's own errors come first: they say whether a call may have run.
-      time.clock.setTimer(0, () => gone.reject(new MeshError('MESH_UNAVAILABLE', 'this node was closed')))
+      time.clock.setTimer(0, () => waits.end(new MeshError('MESH_UNAVAILABLE', 'this node was closed')))
       time.busy()
     }
     beginDates(time, runtime.kv)

@@ -148,6 +148,11 @@ export class MeshTime implements Runs {
     return Math.floor(this.clock.wall())
   }
 
+  /** Number of timers that are set, on both clocks. */
+  get timers(): number {
+    return this.#protocol.timers + this.#actors.timers
+  }
+
   busy(): void {
     this.#busyUntil = this.#protocol.now + BUSY_MS
     this.#wake()
