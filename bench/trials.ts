@@ -10,8 +10,11 @@
 //   node bench/trials.ts crowd --actors 1000000 --minutes 60 --only table
 //                                                     very many actors, of which few are awake; parts: see crowd.ts
 //   node bench/trials.ts soak --minutes 60 --actors 100000 --rate 300 --times 10
-//                                                     the day with so many deployments: is it right, and level?
+//                                                     everything at once, with so many deployments and faults: is it right, and level?
 //   node bench/trials.ts uptime --minutes 60          the same without restarts: does a process leak?
+//   node bench/trials.ts month --times 35 --first 1   the same stories for so many days of virtual time, from that seed
+//   node bench/trials.ts calm-month --only 'rooms|members'
+//                                                     the same without restarts; all four take --only for some of soak/stories.ts
 //   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
 //                                                     a rolling restart of hosts that have a budget, in MiB
 //   node bench/trials.ts pm2 --times 10               the tracker under pm2, on one data directory: reloads, kills and scripts
@@ -24,6 +27,7 @@ import { parseArgs } from 'node:util'
 import { crowd } from './trials/crowd.ts'
 import { damagedFiles } from './trials/damaged-files.ts'
 import { manyPeers } from './trials/many-peers.ts'
+import { calmMonth, month } from './trials/month.ts'
 import { pm2 } from './trials/pm2.ts'
 import { rudeGrowth } from './trials/rude-growth.ts'
 import { rudeUser } from './trials/rude-user.ts'
@@ -47,6 +51,8 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   'rude-user': { peers: 3, minutes: 1, actors: 200, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
+  month: { peers: 3, times: 35, run: month },
+  'calm-month': { peers: 3, times: 35, run: calmMonth },
   uptime: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: uptime },
 }
 

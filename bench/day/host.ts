@@ -25,7 +25,12 @@ export type HostOptions = Omit<NodeOptions, 'actors' | 'logger'>
 let node: MeshNode
 
 export async function start(options: HostOptions, more: Record<string, ActorClass> = {}): Promise<void> {
+  await startedNode(options, more)
+}
+/** For other jobs that need the node. No job can return it. */
+export async function startedNode(options: HostOptions, more: Record<string, ActorClass>): Promise<MeshNode> {
   node = await createNode({ keep: true, ...options, actors: { User, ...more } })
+  return node
 }
 export const invite = () => node.admin.members.invite({ uses: 3, role: 'admin' })
 export const leave = () => node.leave()
@@ -38,5 +43,6 @@ export const backup = (file: string) => node.admin.backup(file)
 export async function sample() {
   const [measured] = measuredNodes
   const { disk, journals } = await measured!.state()
-  return { used: disk!.used, journals, rss: process.memoryUsage.rss() }
+  const archiveBytes = node.admin.status().archive?.bytes ?? 0
+  return { used: disk!.used, journals, archiveBytes, rss: process.memoryUsage.rss() }
 }

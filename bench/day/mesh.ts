@@ -25,8 +25,8 @@ export interface MeshSystem extends System {
   replace(server: number): Promise<void>
   /** Kills all hosts, and starts them with these options. */
   restartAll(options: Partial<HostOptions>): Promise<void>
-  /** Resolves when all copies are complete. */
-  whole(): Promise<void>
+  /** Resolves when that host, by default the first, finds all copies complete. */
+  whole(server?: number): Promise<void>
 }
 
 /** `flags` are for the Node.js of the hosts. `jobs` has the jobs of host.ts. Each host gets the `common` options. */
@@ -74,7 +74,7 @@ export async function meshSystem(
       await Promise.all(hosts.map((host) => host.kill()))
       await Promise.all(SERVERS.map((n) => start(n, options)))
     },
-    whole: () => ready(0),
+    whole: (n = 0) => ready(n),
     insert: (name, fields) => node.actor(User, name).insert(fields),
     async read(name) {
       const { fields, changes } = await node.actor(User, name).read()

@@ -33,6 +33,19 @@ export function descendantsUs({ pid: ancestor }: { readonly pid: number }): numb
   return usBelow(`${ancestor}`)
 }
 
+export const childrenOf = ({ pid: parent }: { readonly pid: number }): number[] =>
+  readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name) && fieldsOf(name)[1] === `${parent}`)
+    .map(Number)
+
+/** False for a zombie, too. */
+export const isRunning = ({ pid }: { readonly pid: number }): boolean =>
+  (fieldsOf(`${pid}`)[0] ?? 'Z') !== 'Z'
+
+/** The open files and sockets of these processes together. */
+export const descriptorsOf = (processes: readonly { readonly pid: number }[]): number =>
+  processes.reduce((sum, { pid }) => sum + readdirSync(`/proc/${pid}/fd`).length, 0)
+
 /** The sum of the user time in this field after the name, and of the system time in the next. */
 function timeUs(folder: string, field: number): number {
   const fields = fieldsOf(folder)

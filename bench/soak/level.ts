@@ -38,3 +38,38 @@ export const floor = judge(
   'floor',
   (second, first) => Math.min(...second.slice(-LEAST_PERIODS)) / Math.min(...first) - 1,
 )
+
+/** The metrics of one period. */
+export type Row = Readonly<Record<string, number>>
+
+/** Prints the rows of a trial, and judges them at its end. */
+export class Rows {
+  readonly #rows: Row[] = []
+  readonly #period: string
+  readonly #say: (line: string) => void
+
+  /** `period` is what a row stands for, such as a day. */
+  constructor(period: string, say: (line: string) => void) {
+    this.#period = period
+    this.#say = say
+  }
+
+  add(row: Row): void {
+    const cells = Object.entries(row).map(
+      ([name, value]) => [name, Number(value.toFixed(value < 100 ? 1 : 0))] as const,
+    )
+    this.#rows.push(Object.fromEntries(cells))
+    this.#say(`${this.#period} ${this.#rows.length}: ${cells.map((cell) => cell.join('=')).join(' ')}`)
+  }
+
+  /** The verdict on each metric that the rows have, without the first `skipped` rows. */
+  judge(judges: Readonly<Record<string, Judge>>, skipped = 0): { readonly isLevel: boolean } {
+    const verdicts = Object.entries(judges)
+      .filter(([name]) => name in this.#rows[0]!)
+      .map(([name, judge]) => ({ name, ...judge(this.#rows.slice(skipped).map((row) => row[name]!)) }))
+    return {
+      isLevel: verdicts.every(({ isLevel }) => isLevel),
+      ...Object.fromEntries(verdicts.map(({ name, text }) => [name, text])),
+    }
+  }
+}

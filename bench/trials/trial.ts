@@ -17,12 +17,12 @@ export interface Trial {
   readonly memoryMb: number | undefined
   /** For damaged files: how many meshes run at a time. */
   readonly parallel: number
-  /** For scenarios: the first seed, clients per peer, and milliseconds between two operations of a client. */
+  /** For scenarios and month: the first seed. For scenarios: clients per peer, and milliseconds between two operations of a client. */
   readonly first: number
   /** For rude-growth: the accounts of the rude user, up to three. */
   readonly clients: number
   readonly pace: number
-  /** For damaged files, scenarios, rude-user, rude-growth and crowd: a regular expression that selects some of them. */
+  /** For damaged files, scenarios, rude-user, rude-growth, crowd, soak and month: a regular expression that selects some of them. */
   readonly only: string
   readonly say: (line: string) => void
   readonly teardown: (end: () => Promise<void>) => void
