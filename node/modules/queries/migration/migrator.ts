@@ -146,6 +146,11 @@ export class Migrator {
           'BAD_INPUT',
           `the downgrade of ${type} was undone, and its states get version ${status.version}`,
         )
+      if (options.to !== undefined && status.version < options.to && !status.isDowngrade)
+        throw new MeshError(
+          'BAD_INPUT',
+          `no rollback of ${type} is under way now, but all its actors are at hosts whose class has version ${status.version}. The states get version ${options.to} once you have put its release on those hosts`,
+        )
       if (isSettled && (status.phase === 'done' || status.phase === 'failed')) return status
     }
   }
