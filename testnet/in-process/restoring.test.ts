@@ -321,7 +321,8 @@ test.each(['awake', 'asleep'])(
   },
 )
 
-test('a send that has become a dead letter is left to its retry, and so arrives once', async () => {
+/** Ada gives Bob a coin, which he cannot take until `mend` is called. */
+async function stageStuckGift() {
   let isBroken = true
   class Payer extends Account {
     async give(to: string) {
@@ -333,20 +334,83 @@ test('a send that has become a dead letter is left to its retry, and so arrives 
       this.state.cents += 1
     }
   }
-  const { mesh, pay, restore, states } = await stage({ log: () => {} }, Payer)
-  await pay('ab', 5)
+  const it = await stage({ log: () => {} }, Payer)
+  const { mesh } = it
+  const { deadLetters } = mesh.node.admin
+  await it.pay('ab', 5)
   await mesh.actor(Payer, 'a').give('b')
   await mesh.advance('3s')
+  return {
+    ...it,
+    mend() {
+      isBroken = false
+    },
+    async retryAll() {
+      await deadLetters.retry((await deadLetters.list()).map(({ id }) => id))
+      await mesh.advance('3s')
+    },
+  }
+}
+
+test('a send that has become a dead letter is left to its retry, and so arrives once', async () => {
+  const { mesh, restore, states, mend, retryAll } = await stageStuckGift()
   const at = mesh.now
   await mesh.advance('10m')
-  isBroken = false
+  mend()
 
   expect(await restore({ at })).toMatchObject({
     sentAgain: { count: 0 },
     stillUnderWay: { first: [{ from: 'a', to: 'b', method: 'take' }] },
   })
-  const { deadLetters } = mesh.node.admin
-  await deadLetters.retry((await deadLetters.list()).map(({ id }) => id))
-  await mesh.settle()
+  await retryAll()
   expect(await states('ab')).toEqual([{ cents: 4 }, { cents: 6 }])
+})
+
+test.each(['kept', 'being retried'])(
+  'a letter that was %s, and was delivered since, comes back once',
+  async (phase) => {
+    const it = await stageStuckGift()
+    const { mesh, restore, retryAll } = it
+    const whileSent = mesh.now
+    await mesh.advance('10m')
+    if (phase === 'being retried') await retryAll()
+    const at = mesh.now
+    await mesh.advance('3s')
+    it.mend()
+    await retryAll()
+    await mesh.advance('10m')
+    expect(await it.cents('ab')).toEqual([4, 6])
+
+    for (const time of [at, at, whileSent]) {
+      await restore({ at: time })
+      expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ name: 'b', from: { name: 'a' } }])
+      expect(await it.cents('ab')).toEqual([4, 5])
+    }
+    await retryAll()
+    expect(await it.cents('ab')).toEqual([4, 6])
+  },
+)
+
+test('in the midst of a rollback, a restore and its undoing say what the newer version needs', async () => {
+  class Newer extends Account {
+    static readonly version = 1
+    static migrate = (state: object) => state
+    static downgrade = (state: object) => state
+  }
+  const it = await stage({ peers: 3 }, Newer)
+  const { mesh } = it
+  await it.pay('a', 1)
+  const at = await it.mark()
+  await it.pay('a', 1)
+  await mesh.restart(0, { actors: { Account, Visits } })
+  const { actors } = mesh.node.admin
+  await actors.migrate('Account', { to: 0 })
+  expect(await it.cents('a')).toEqual([2])
+
+  await expect(it.restore({ at, name: 'a' })).rejects.toThrow('Choose a time before that release')
+  await expect(actors.migrate('Account', { to: 1 })).rejects.toThrow('put its release on those hosts')
+  await it.deploy(Newer)
+  expect(await actors.migrate('Account', { to: 1 })).toMatchObject({ version: 1, phase: 'done' })
+  await it.restore({ at })
+  expect(await it.cents('a')).toEqual([1])
 })

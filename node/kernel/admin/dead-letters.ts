@@ -35,7 +35,7 @@ import type { Clock } from '../../ports/ports.ts'
 import { Debounce, sleep, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { currentScope } from '../call/scope.ts'
-import { argumentsIn, makeTarget } from '../call/target.ts'
+import { argumentsIn, makeTarget, type Target } from '../call/target.ts'
 import { nameWrites } from '../call/writes.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
 import {
@@ -465,6 +465,13 @@ export const deadLetterStoreOn = (peer: DeadLetterParts): ActorClass =>
     }
   }
 
+const storeAt = ({ types }: KernelParts): Target =>
+  makeTarget(DEAD_LETTERS_TYPE, nameOfActor(DEAD_LETTERS), types.find(DEAD_LETTERS_TYPE), [])
+
+/** Stores a letter that no outbox brings. Rejects like a call. */
+export const keepLetter = (parts: KernelParts, work: FailedWork): Promise<unknown> =>
+  parts.client.call(storeAt(parts), 'keep', [work], { timeoutMs: DEFAULT_TIMEOUT_MS })
+
 /** A peer's client of the `DeadLetterStore`. */
 export class DeadLetters {
   readonly #init: KernelParts
@@ -571,9 +578,7 @@ export class DeadLetters {
   }
 
   #call(method: string, args: readonly unknown[], timeoutMs = DEFAULT_TIMEOUT_MS): Promise<unknown> {
-    const { client, types } = this.#init
-    const store = makeTarget(DEAD_LETTERS_TYPE, nameOfActor(DEAD_LETTERS), types.find(DEAD_LETTERS_TYPE), [])
-    return client.call(store, method, args, { timeoutMs })
+    return this.#init.client.call(storeAt(this.#init), method, args, { timeoutMs })
   }
 
   /** Once per boot, retries the letters that failed for lack of a method that this peer has. */

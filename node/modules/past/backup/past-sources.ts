@@ -20,7 +20,7 @@ const PATIENCE_MS = 30_000
 
 /** Where a restore reads the earlier states. */
 export interface RestoreSource extends Pick<PastActors, 'bytes' | 'journalsOf' | 'locate' | 'read'> {
-  readonly moment: Pick<Moment, 'at'> & Partial<Pick<Moment, 'registry'>>
+  readonly moment: Pick<Moment, 'at'> & Partial<Pick<Moment, 'registry' | 'lacks'>>
 }
 
 export class PastSources {

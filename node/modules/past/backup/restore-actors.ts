@@ -27,8 +27,8 @@ import { inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
 import type { SendEntry } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
-import { type ActorKey, actorCaller, actorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
-import { liveHostsOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
+import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { isDowngraded, liveHostsOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
 import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { CodedError, hasCode, MeshError } from '../../../api/errors.ts'
 import { checkDefined, checkOptions, FLAG, FUNCTION, type OptionRule } from '../../../api/option-names.ts'
@@ -42,12 +42,11 @@ import type {
 import { MAX_NAME } from '../../../api/unfit-values.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/run/system-calls.ts'
-import { lettersIn } from '../../../kernel/admin/dead-letters.ts'
+import { keepLetter } from '../../../kernel/admin/dead-letters.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
 import { replaceState } from '../../../kernel/admin/replace-state.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import type { Target } from '../../../kernel/call/target.ts'
-import { DEAD_LETTERS, type FailedWork, workIn } from '../../../kernel/task-queue/failed-work.ts'
 import { IMPORT, KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
 import { closedByRestore } from '../../connections/connection-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
@@ -55,6 +54,7 @@ import { lengthOf } from '../archive/moment.ts'
 import type { HistorySpan } from '../history/history-reader.ts'
 import type { PastParts } from '../parts.ts'
 import type { PastActor } from './backed-up-actors.ts'
+import { asBroughtBack, FailedSends, identityOf, isAwaited } from './failed-sends.ts'
 import { type ActorBlocks, inBatches, namesIn, type PastActorLookup, PastActors } from './past-actors.ts'
 import { PastSources, type RestoreSource, wholeMomentIn } from './past-sources.ts'
 import { scheduledWorkOf } from './scheduled-work.ts'
@@ -227,8 +227,8 @@ class Restore {
   readonly #progress = { compared: 0, toWrite: 0, written: 0 }
   readonly #examples = new Map<string, readonly RestoredField[]>()
   readonly #sends: (SendEntry & SendBetween)[] = []
-  /** The IDs of the sends within the range that are dead letters at present. */
-  readonly #deadSends = new Set<string>()
+  readonly #deadThen: FailedSends
+  readonly #deadNow: FailedSends
   readonly #failed = new Set<string>()
   /** The actors of the range that keep their present states. */
   readonly #staying = new Set<ActorKey>()
@@ -238,13 +238,16 @@ class Restore {
   /** The writes that were refused because another actor holds one of their unique values. */
   #conflicts = new Map<RestoreWrite, MeshError<'TAKEN'>>()
   #unanswered = 0
-  /** The newest version of the class at any host. */
+  /** The newest version of the class at any host that may get the actors. */
   readonly #version: number
 
   constructor(init: RestoreInit) {
     this.#init = init
     this.#version = versionOfHosts(init)
     const { parts, options, past, present } = init
+    const isInRange = (actor: ActorKey): boolean => isWithin(init.span, actor)
+    this.#deadThen = new FailedSends(past, isInRange)
+    this.#deadNow = new FailedSends(present, isInRange)
     // A transaction of the same millisecond may have followed the record.
     const after = options.record === undefined ? past.moment.at : past.moment.at - 1
     const { version } = past.moment.registry ?? present.moment.registry
@@ -279,10 +282,11 @@ class Restore {
 
   /** Compares all actors. Resolves with the writes, or with undefined if they exceed `PLAN_BYTES`. */
   async #compareAll(): Promise<readonly RestoreWrite[] | undefined> {
-    const { dryRun } = this.#init.options
+    const { dryRun, record } = this.#init.options
     const plan: RestoreWrite[] = []
     let bytes = 0
-    await this.#findKeptLetters()
+    await this.#deadNow.addKept()
+    if (record === undefined) await this.#deadThen.addKept()
     for await (const batch of this.#batches()) {
       await this.#findSends(batch)
       await this.#transactions?.add(batch.steps.flatMap((step) => this.#undoneBy(step, batch)))
@@ -296,6 +300,8 @@ class Restore {
       }
       this.#advance('compared', batch.steps.length)
     }
+    for (const { origin, target, method } of this.#deadNow.letters.values())
+      this.#tallies.stillUnderWay.add({ from: nameOfActor(origin.from), to: nameOfActor(target), method })
     if (dryRun) for (const send of this.#sendsToRepeat()) this.#tallies.sentAgain.add(between(send))
     return bytes <= PLAN_BYTES ? plan : undefined
   }
@@ -435,41 +441,21 @@ class Restore {
     const isKept = (actor: ActorKey): boolean =>
       !exists(then.get(actor)) && exists(now.get(actor)) && !options.deleteCreated
     const lackedIn = (moment: RestoreBatch['past']) => (send: PendingSend) =>
-      !isKept(send.target) && isAwaited(send, moment.get(send.target))
+      !isKept(send.target) && isAwaited(send.sender, send, moment.get(send.target))
     const named = ({ sender, ...send }: PendingSend) => ({
       ...send,
       from: nameOfActor(sender.entry.key),
       to: nameOfActor(send.target),
     })
-    for (const found of batch.present.values()) this.#noteDeadSends(lettersSentBy(found))
+    await this.#deadNow.addSentBy(batch.present.values())
     const underWay = later.filter(lackedIn(now))
     for (const send of underWay) this.#tallies.stillUnderWay.add(between(named(send)))
     if (options.record !== undefined) return
+    await this.#deadThen.addSentBy(batch.past.values())
     const comesAnyway = new Set(underWay.map(idOf))
+    const isDead = (send: PendingSend) => this.#deadNow.letters.has(identityOf(send.sender.entry.key, send))
     for (const send of earlier.filter(lackedIn(then)))
-      if (!comesAnyway.has(idOf(send)) && !this.#deadSends.has(idOf(send))) this.#sends.push(named(send))
-  }
-
-  /** Notes the letters that the mesh keeps at present, and those that it is retrying. */
-  async #findKeptLetters(): Promise<void> {
-    const { present } = this.#init
-    if (present.moment.lacks.some(({ type }) => type === typeOfActor(DEAD_LETTERS))) return
-    const store = (await present.read(await present.locate([DEAD_LETTERS]))).get(DEAD_LETTERS)
-    if (!exists(store)) return
-    this.#noteDeadSends(lettersIn(store.state))
-    this.#noteDeadSends(lettersSentBy(store))
-    this.#noteDeadSends(store.taskQueue.sends())
-  }
-
-  #noteDeadSends(letters: Iterable<Pick<SendEntry, 'origin' | 'target' | 'method'>>): void {
-    const { span } = this.#init
-    for (const { origin: { from, send } = {}, target, method } of letters) {
-      if (!from || !send || !isWithin(span, from) || !isWithin(span, target)) continue
-      const id = sendId(send.caller, send.n)
-      if (this.#deadSends.has(id)) continue
-      this.#deadSends.add(id)
-      this.#tallies.stillUnderWay.add({ from: nameOfActor(from), to: nameOfActor(target), method })
-    }
+      if (!comesAnyway.has(idOf(send)) && !isDead(send)) this.#sends.push(named(send))
   }
 
   /** The waiting sends of `actors` to other actors of the range. An actor whose creation is provisional holds its sends back. */
@@ -508,6 +494,7 @@ class Restore {
     for (const [{ name }, error] of this.#conflicts) this.#count({ kind: 'failed', name, error })
     this.#advance('written', this.#conflicts.size)
     await this.#init.endHold()
+    await this.#bringLettersBack()
     await inParallel(
       [...Map.groupBy(this.#sendsToRepeat(), ({ from }) => from).values()],
       AT_ONCE,
@@ -562,6 +549,16 @@ class Restore {
     }
   }
 
+  /** [letters-go-back-too]. A target that keeps its present state has the effect of the retry already. */
+  async #bringLettersBack(): Promise<void> {
+    for (const [identity, letter] of this.#deadThen.letters) {
+      const { target } = letter
+      const stays = this.#staying.has(target) || this.#failed.has(nameOfActor(target))
+      if (!stays && !this.#deadNow.letters.has(identity))
+        await keepLetter(this.#init.parts, asBroughtBack(letter))
+    }
+  }
+
   async #sendAgain(send: SendEntry & SendBetween): Promise<void> {
     const { from, to, method, args, init, version } = send
     const options = { maxRetries: -1, [STORED_FOR]: { version } }
@@ -569,7 +566,7 @@ class Restore {
       await this.#init.parts.client.callBytes({ ...this.#target(to), init }, method, args, options)
       this.#tallies.sentAgain.add(between(send))
     } catch (error) {
-      this.#fail(to, error, `it has its earlier state, but the send ${method} from ${from} has failed: `)
+      this.#fail(to, error, `it has its earlier state, but the send ${method} from ${from} has failed, so repeat the restore once that works: `)
     }
   }
 
@@ -610,7 +607,11 @@ function versionOfHosts({ parts, type, options }: RestoreInit): number {
       'BAD_INPUT',
       `no running host has the class ${type}. Check the name, or start one that has it`,
     )
-  const version = Math.max(...hosts.map((host) => versionAt(host, type)))
+  const to = registry.shards.types.get(type)?.downgradeTo
+  const version =
+    to !== undefined && isDowngraded(registry, type, to)
+      ? to // [downgrade-is-final]
+      : Math.max(...hosts.map((host) => versionAt(host, type)))
   const shards = options.name
     ? [registry.shards.of(actorKey(type, options.name))]
     : shardsOfType(registry, type)
@@ -644,28 +645,10 @@ function* comparing(one: unknown, other: unknown): Sliced<boolean> {
   return others.next().done === true
 }
 
-const callerOf = ({ entry }: PastActor) => actorCaller(entry.key, entry.incarnation)
-
-const sendId = (caller: string, n: number): string => `${caller} ${n}`
-
-const idOf = ({ sender, n }: PendingSend): string => sendId(callerOf(sender), n)
-
-/** The letters that are on their way from the actor to `DEAD_LETTERS`. */
-const lettersSentBy = (actor: PastActorLookup): readonly FailedWork[] =>
-  actor === undefined || actor instanceof Error
-    ? []
-    : [...actor.taskQueue.sends()]
-        .filter(({ target, method }) => target === DEAD_LETTERS && method === 'keep')
-        .map(workIn)
+const idOf = ({ sender: { entry }, n }: PendingSend): string =>
+  `${actorCaller(entry.key, entry.incarnation)} ${n}`
 
 const between = ({ from, to, method }: SendBetween): SendBetween => ({ from, to, method })
-
-/** Whether `target` has not executed the send yet, and is the incarnation for which the send is meant. */
-function isAwaited({ sender, n, incarnation }: PendingSend, target: PastActorLookup): boolean {
-  if (target instanceof Error) return false
-  if (incarnation !== 0 && !(exists(target) && target.entry.incarnation === incarnation)) return false
-  return (target?.calls.lookup({ caller: callerOf(sender), n, path: '' }).kind ?? 'new') === 'new'
-}
 
 function* fieldsOf(name: string, now: object, then: object): Sliced<readonly RestoredField[]> {
   const entriesOf = (state: object) => new Map<string, unknown>(Object.entries(state))
