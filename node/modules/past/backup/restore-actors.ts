@@ -566,7 +566,11 @@ class Restore {
       await this.#init.parts.client.callBytes({ ...this.#target(to), init }, method, args, options)
       this.#tallies.sentAgain.add(between(send))
     } catch (error) {
-      this.#fail(to, error, `it has its earlier state, but the send ${method} from ${from} has failed, so repeat the restore once that works: `)
+      this.#fail(
+        to,
+        error,
+        `it has its earlier state, but the send ${method} from ${from} has failed, so repeat the restore once that works: `,
+      )
     }
   }
 
