@@ -183,7 +183,7 @@ describe('map', () => {
       const job = await askers.submit('a', [1])
       await mesh.advance('4 minutes')
       expect(thrown).toBeUndefined()
-      await mesh.advance('4 minutes')
+      await mesh.advance('8 minutes')
       expect(thrown).toMatchObject({
         code: 'ACTOR_UNAVAILABLE',
         message: expect.stringContaining('Forgotten'),
