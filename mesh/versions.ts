@@ -26,6 +26,7 @@ const FEATURES: Readonly<Record<number, readonly string[]>> = {
     'checkpoints that name another method',
     'pools of workers',
     'placement keys',
+    'a failover of each class whose own replicas are there',
     'more shards for new types that take connections',
     'finding a volume snapshot that was put back',
     'imports and restores of states above 64 MiB',

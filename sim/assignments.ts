@@ -100,16 +100,19 @@ export class Assignments {
     if (before === 'dead' && status !== 'dead')
       this.#fail(`${peer}: [recover-names-all-journals] ${boot} was dead and is ${status}`)
     if (before === undefined || before === 'dead' || status !== 'dead') return
-    const report = reports.find((each) => each.boot === boot && each.kind === 'lost')
+    // A boot has several reports if some of its classes were recovered first [class-recovers-alone].
+    const own = reports.filter((each) => each.boot === boot && each.kind === 'lost')
     // A planned stop ends a boot without a recovery, and the end of a process that only calls loses nothing.
     const entry = last.peers.get(peerOfBoot(boot))
     const onlyCalled = entry !== undefined && !entry.canHost && !entry.canKeep
-    if (!report && !planned && !onlyCalled)
+    if (own.length === 0 && !planned && !onlyCalled)
       return this.#fail(`${peer}: [nothing-silent] there is no report of ${boot}`)
     for (const { key, owner, epoch, restarts } of last.shards.values()) {
       // This process may have missed an earlier release. Only a recovery counts as a restart.
       const now = shards.get(key)
-      const isNamed = report && (report.more > 0 || report.shards.some(({ shard }) => shard === key))
+      const isNamed = own.some(
+        (report) => report.more > 0 || report.shards.some(({ shard }) => shard === key),
+      )
       const isRecovered = now?.epoch === epoch + 1 && now.restarts === restarts + 1
       if (owner === boot && isRecovered && !isNamed)
         this.#fail(`${peer}: [nothing-silent] the report of ${boot} does not name ${key}`)

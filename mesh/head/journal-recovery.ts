@@ -107,6 +107,13 @@ export class JournalRecovery {
     return this.#goal === undefined && this.#env.now - this.#waitingSince >= this.#env.settings.stepTimeoutMs
   }
 
+  /** Only absent replicas can help. A replica within reach that has not sealed may know that the writer is alive. */
+  get isStuck(): boolean {
+    const hasAnswered = (replica: Replica): boolean =>
+      this.#answers.has(replica.store) || !this.#isHere(replica)
+    return this.lacksReplicas && this.#replicas.every(hasAnswered)
+  }
+
   /** Sends (again) what the replicas have not answered. */
   ask(term: number, force: Force): void {
     if (this.end) return

@@ -18,7 +18,14 @@ import { isExpelled } from '../registry/access.ts'
 import { isNeeded } from '../registry/apply.ts'
 import { dueErasure, isCompacted } from '../registry/erasure.ts'
 import { isMisplaced, needsOwner } from '../registry/owners.ts'
-import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
+import {
+  journalsLeftBy,
+  journalsToEnd,
+  needsRecovery,
+  PARTIAL_RECOVERY_SINCE,
+  type RecoveryScope,
+  shardsRecoveredBy,
+} from '../registry/recover.ts'
 import { freshShard } from '../registry/shards.ts'
 import { fittingOwners } from '../registry/storable.ts'
 import type { BootEntry, Command, RegistryState } from '../registry/types.ts'
@@ -185,7 +192,7 @@ export class Reconciler {
         }
       }
       case 'recover': {
-        const shards = [...state.shards.values()].filter(({ owner }) => owner === command.boot)
+        const shards = shardsRecoveredBy(state, command)
         return {
           ...command,
           owners: Object.fromEntries(fittingOwners(owners.place(shards))) as Record<ActorKey, BootId>,
@@ -294,6 +301,7 @@ export class Reconciler {
         this.#waitingSince.delete(boot)
       }
     this.#settleRecoveries()
+    if (state.version >= PARTIAL_RECOVERY_SINCE) this.#settlePartly(state)
   }
 
   /** May be wrong without harm: the seals fence a boot that still runs, so its shards never run twice. */
@@ -324,23 +332,34 @@ export class Reconciler {
   }
 
   #settleRecoveries(): void {
-    const { env } = this.#parts
-    for (const [boot, recovery] of this.#recoveries) {
-      const { result } = recovery
-      if (!result || this.#mayExplainItself(boot)) continue
-      const why = this.#cause(boot)
-      const command: Command = {
-        kind: 'recover',
-        boot,
-        journals: result,
-        cause: why,
-        at: env.wall,
-        owners: {},
-        ...((why === CUT_OFF || why === EXPELLED) && { hostLives: true }),
-        ...(this.#isNoCrash(boot, why) && { noCrash: true }),
-      }
-      this.#issue(`recover ${boot}`, command, () => this.#recoveries.delete(boot))
+    for (const [boot, { result }] of this.#recoveries) if (result) this.#recover({ boot, journals: result })
+  }
+
+  /** Recovers the classes that do not depend on a stuck journal [class-recovers-alone]. */
+  #settlePartly(state: RegistryState): void {
+    for (const [boot, { partialResult }] of this.#recoveries) {
+      if (!partialResult) continue
+      const journals = { ...partialResult }
+      const scope = { boot, journals, isPartial: true } as const
+      for (const { key } of journalsLeftBy(state, scope)) delete journals[key]
+      if (shardsRecoveredBy(state, scope).length > 0) this.#recover(scope)
     }
+  }
+
+  #recover(scope: RecoveryScope): void {
+    const { boot } = scope
+    if (this.#mayExplainItself(boot)) return
+    const why = this.#cause(boot)
+    const command: Command = {
+      kind: 'recover',
+      ...scope,
+      cause: why,
+      at: this.#parts.env.wall,
+      owners: {},
+      ...((why === CUT_OFF || why === EXPELLED) && { hostLives: true }),
+      ...(this.#isNoCrash(boot, why) && { noCrash: true }),
+    }
+    this.#issue(`recover ${boot}`, command, () => this.#recoveries.delete(boot))
   }
 
   /**
@@ -372,7 +391,9 @@ export class Reconciler {
     const entry = follower.state?.boots.get(boot)
     if (entry?.lossAccepted) return LOSS_ACCEPTED
     if (follower.state && isExpelled(follower.state, peerOfBoot(boot))) return EXPELLED
-    if (entry?.status === 'superseded') return STARTED_AGAIN
+    // After a partial recovery, a boot is superseded without a successor.
+    const isNewest = follower.state?.peers.get(peerOfBoot(boot))?.boot === boot
+    if (entry?.status === 'superseded' && !isNewest) return STARTED_AGAIN
     const verdict = membership.verdict(peerOfBoot(boot))
     if (verdict.peer === 'down') return verdict.cause === 'left' ? LEFT : DEAD
     return verdict.boot === boot ? CUT_OFF : STARTED_AGAIN

@@ -74,6 +74,14 @@ export class Recovery implements WaitingRecovery {
     return journals
   }
 
+  /** The ends of the other journals, if some are stuck and none is still under way [class-recovers-alone]. */
+  get partialResult(): Record<LogKey, JournalEnd> | undefined {
+    const unended = [...this.#journals.values()].filter(({ end }) => !end)
+    if (unended.length === 0 || this.lossAccepted || !unended.every(({ isStuck }) => isStuck))
+      return undefined
+    return Object.fromEntries([...this.#journals].flatMap(([key, { end }]) => (end ? [[key, end]] : [])))
+  }
+
   /** What this recovery still waits for, in words. */
   get waitingFor(): string {
     return [...this.#journals.values()].flatMap(({ waitingFor }) => waitingFor || []).join('; ')

@@ -6,7 +6,7 @@
 //   acknowledged). Otherwise the shard has two owners, and calls answered at one owner are missing at the other.
 // - [new-owner-new-epoch] A shard gets an owner only if it has none; every end of an assignment raises its epoch.
 // - [recover-names-all-journals] `recover` names exactly the boot's unretired journals, each sealed or closed. After
-//   it, no record of that boot is accepted.
+//   it, no record of that boot is accepted. A partial one does so for some classes [class-recovers-alone].
 // - [retire-only-unneeded] A journal is retired only if no shard may need it as a segment.
 // - [command-applies-once] A command's number is applied once per boot. Below the low-water mark it is refused, and so
 //   is every command of a dead boot.

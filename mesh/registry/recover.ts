@@ -1,6 +1,9 @@
 // The `recover` command: the end of a boot. It closes every journal of the boot at its sealed length, gives each shard
 // a new epoch with those journals as segments, and reports the outcome for each [nothing-silent].
 //
+// - [class-recovers-alone] A host writes and confirms a shard only in journals of the shard's class. So a *partial* recovery may
+//   move the shards of a class while a journal of another class lacks its replicas. It has to end all open journals of that class,
+//   and to supersede the boot, which could otherwise open a further one and go on beside the next owner.
 // - [truncation-is-reported] A journal ends shorter than its known length only if an operator accepted the loss for its
 //   boot. Then the report names every shard that has it as a segment.
 // - [only-crashes-count] Only a crash counts against the shards of a boot. A boot whose end was planned says so in the
@@ -23,7 +26,7 @@ import { disowned, followClasses } from './shards.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   BootEntry,
-  Command,
+  CommandOf,
   CommandResult,
   JournalEnd,
   JournalEntry,
@@ -32,6 +35,9 @@ import type {
   ShardEntry,
   ShardReport,
 } from './types.ts'
+
+/** The first mesh version with [class-recovers-alone]. */
+export const PARTIAL_RECOVERY_SINCE = 2
 
 /** How many journals that ended with loss are remembered, so that longer copies of them are kept: the newest. */
 const MAX_CUT_JOURNALS = 4096
@@ -45,18 +51,43 @@ export const UNKNOWN_END = Number.MAX_SAFE_INTEGER
 const AFTER_RESCUE =
   '; possible loss: the registry was rescued, and only the lost disks may have had later records'
 
-export function settleRecovery(table: RegistryTable, command: Command & { kind: 'recover' }): CommandResult {
+export type RecoveryScope = Pick<CommandOf<'recover'>, 'boot' | 'journals' | 'isPartial'>
+
+/** The open journals that a partial recovery leaves as they are: all of each class of which it lacks one [class-recovers-alone]. */
+export function journalsLeftBy(state: RegistryState, scope: RecoveryScope): readonly JournalEntry[] {
+  const open = scope.isPartial ? openJournalsOf(state, scope.boot) : []
+  const unended = open.filter(({ key }) => !scope.journals[key])
+  return open.filter((journal) => unended.some((each) => sameClass(each.class, journal.class)))
+}
+
+/** The shards that the recovery takes from its boot. */
+export function shardsRecoveredBy(state: RegistryState, scope: RecoveryScope): readonly ShardEntry[] {
+  const left = journalsLeftBy(state, scope)
+  return [...state.shards.values()].filter(
+    (shard) => shard.owner === scope.boot && !left.some((journal) => mayHold(journal, shard)),
+  )
+}
+
+export function settleRecovery(table: RegistryTable, command: CommandOf<'recover'>): CommandResult {
   const boot = table.boots.get(command.boot)
   if (!boot || !needsRecovery(boot)) return { ok: true }
-  const due = journalsToEnd(table, boot)
+  // An accepted loss also cuts ended journals, and needs one recovery for all.
+  if (command.isPartial && boot.lossAccepted)
+    return { ok: false, why: 'journals-changed', detail: 'a loss was accepted meanwhile' }
+  const left = journalsLeftBy(table, command)
+  const lost = new Set(shardsRecoveredBy(table, command).map(({ key }) => key))
+  const due = journalsToEnd(table, boot).filter(({ key }) => !left.some((each) => each.key === key))
   if (due.length !== Object.keys(command.journals).length || due.some(({ key }) => !command.journals[key]))
     return { ok: false, why: 'journals-changed', detail: 'the boot opened or closed a journal meanwhile' }
   const wereOpen = new Set(due.flatMap(({ key, status }) => (status.kind === 'open' ? key : [])))
   for (const journal of due) endJournal(table, journal, command.journals[journal.key]!)
   const cut = boot.lossAccepted ? cutSegments(table) : new Map<ActorKey, readonly JournalEntry[]>()
-  // Mark the boot dead first, because the head may have chosen this very boot as a new owner.
+  // End the boot first, because the head may have chosen this very boot as a new owner.
   const { lossAccepted, planned, finished, ...ended } = boot
-  table.boots.set(command.boot, { ...ended, status: 'dead' })
+  table.boots.set(
+    command.boot,
+    command.isPartial ? { ...boot, status: 'superseded' } : { ...ended, status: 'dead' },
+  )
   const reports: ShardOutcome[] = []
   const shared = sharing()
   const journals = journalsOf(table, command.boot)
@@ -68,7 +99,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   const counted = (shard: ShardEntry): ShardEntry =>
     isCrash ? crashed(shard, command.hostLives ? undefined : command.at) : shard
   for (const shard of table.shards.values()) {
-    const isLost = shard.owner === command.boot
+    const isLost = lost.has(shard.key)
     if (!isLost && !cut.has(shard.key)) continue
     const loss = lossOf(shard, mayLose, cut.get(shard.key) ?? []) || doubt
     const marked = loss === '' ? shard : withLoss(shard, shared)
@@ -83,14 +114,16 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
     })
   }
   if (due.length > 0) erasable(table, command) // Its report may have been lost with it [deletion-is-reported].
-  table.issued.delete(command.boot)
-  forgetOldBoots(table, command.boot)
+  if (!command.isPartial) {
+    table.issued.delete(command.boot)
+    forgetOldBoots(table, command.boot)
+  }
   followClasses(table)
   // Killed scripts would otherwise push the reports about servers out of the list.
   const peer = table.peers.get(peerOfBoot(command.boot))
   const onlyCalled = peer && !peer.canHost && !peer.canKeep && due.length + reports.length === 0
   // [planned-restart-is-no-loss]
-  const isRestart = planned && finished && boot.status === 'superseded' && !lossAccepted
+  const isRestart = planned && finished && boot.status === 'superseded' && !lossAccepted && !command.isPartial
   // The dead boot stays `planned`, as after `left`, so the registry still says why it has no report [nothing-silent].
   if (
     isRestart &&

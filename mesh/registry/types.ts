@@ -53,7 +53,7 @@ export interface BootEntry {
    * of that disk.
    */
   readonly store: StoreId | null
-  /** `superseded`: a newer boot of the same peer was admitted; this one waits to be recovered. */
+  /** `superseded`: the boot is over, as after the admission of a newer one, and waits for the rest of its recovery. */
   readonly status: 'live' | 'superseded' | 'dead'
   /** An operator accepted the loss: its journals are recovered from the replicas that answer. Removed when that is done. */
   readonly lossAccepted?: true
@@ -515,6 +515,8 @@ export type Command =
       readonly hostLives?: true
       /** The head has no reason to believe that the host crashed. */
       readonly noCrash?: true
+      /** Journals that are not named stay open, and the shards of their classes stay with the boot [class-recovers-alone]. */
+      readonly isPartial?: true
       /** New owners for the boot's shards, chosen by the head. Those that are not named wait without an owner. */
       readonly owners: Readonly<Record<ActorKey, BootId>>
     }

@@ -276,6 +276,7 @@ export const commands: Variants<Command, 'kind'> = {
     ),
     hostLives: yes,
     noCrash: yes,
+    isPartial: yes,
     cause: longText,
     at: time,
     owners: record(actor, boot),
