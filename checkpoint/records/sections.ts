@@ -35,6 +35,8 @@ export interface Section {
   readonly dueAt: number | undefined
   /** The task numbers under which the section's work may still make calls. They hold down the actor's low-water marks. */
   readonly openNumbers: Iterable<number>
+  /** The open numbers of the work that has no dead letter, each with the method for the letter that a deletion would leave. */
+  readonly unfinishedRuns?: readonly (readonly [n: number, method: string])[]
   /** `size` counts the section's entries, and `bytes` their contents, for the actor's weight. With size 0, there is no work. */
   readonly size: number
   readonly bytes: number
@@ -128,6 +130,10 @@ export class Sections {
   get openNumbers(): readonly number[] {
     const all = this.#all
     return all === NONE ? NONE : all.flatMap(({ openNumbers }) => [...openNumbers])
+  }
+  /** See {@link Section.unfinishedRuns}. */
+  get unfinishedRuns(): NonNullable<Section['unfinishedRuns']> {
+    return this.#all.flatMap(({ unfinishedRuns = NONE }) => unfinishedRuns)
   }
   get size(): number {
     return this.#all.reduce(addSize, 0)

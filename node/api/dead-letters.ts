@@ -6,7 +6,7 @@ import type { ActorName } from './status.ts'
 export interface DeadLetter extends ActorName {
   /** For `admin.deadLetters.retry` and `admin.deadLetters.drop`. */
   readonly id: number
-  /** `call`: a call with a key, or made under a step, that was interrupted after calling others and could not be finished. */
+  /** `call`: a call with a key, or made under a step, that was interrupted after calling others and could not be finished. Or any work that a deletion has left half done. */
   readonly kind: 'send' | 'alarm' | 'job' | 'workflow' | 'call'
   readonly method: string
   readonly args: readonly unknown[]

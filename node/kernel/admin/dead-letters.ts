@@ -5,7 +5,8 @@
 // The store puts a sentence about its letters, the *notice*, into the registry. So every peer can warn of them without waking it.
 //
 // - [letters-go-with-actor] A deletion removes the letters for its actor. Of those from it, a stub stays: it says that a send
-//   was lost, and has nothing of the sender but its type. The tombstone waits for that, so no crash can skip it.
+//   was lost, and has nothing of the sender but its type. The tombstone waits for that, so no crash can skip it. A stub also stays
+//   of work that has changed other actors [deletion-reports-half-done].
 // - [step-and-call-share-letter] A step times out, and its call fails later, when nobody waits. Two letters would invite two retries
 //   of one piece of work. So the call's letter becomes a part of the workflow's, whichever of them arrives first.
 
@@ -36,13 +37,15 @@ import { Debounce, sleep, within } from '../../ports/timing.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { currentScope } from '../call/scope.ts'
 import { argumentsIn, makeTarget, type Target } from '../call/target.ts'
-import { nameWrites } from '../call/writes.ts'
+import { joinWrites, nameWrites } from '../call/writes.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
 import {
   BEFORE_REPEATS,
   DEAD_LETTERS,
   ERASED,
   type FailedWork,
+  halfDoneStub,
+  isHalfDoneStub,
   withoutArguments,
 } from '../task-queue/failed-work.ts'
 import { MAX_SEND_BYTES, MAX_SENDS } from '../task-queue/limits.ts'
@@ -99,6 +102,13 @@ const stubOf = (work: FailedWork): FailedWork =>
     work,
     `this send of a deleted ${typeOfActor(must(work.origin.from, 'the sender of an erased letter'))} has failed${work.code ? ` with ${work.code}` : ''}, and its arguments were erased with that actor. It can only be dropped. The log of the sender's host has the error`,
   )
+
+/** What remains of a letter for a deleted actor. Undefined unless its work has changed other actors. */
+function stubIfHalfDone(letter: StoredLetter): FailedWork | undefined {
+  const { call = String(letter.id), repeats, keptWrites } = letter.origin
+  const writes = joinWrites(repeats, keptWrites)
+  return writes && halfDoneStub(letter, call, writes)
+}
 
 /** The letter `whole`, which now also stands for the call that it has made [step-and-call-share-letter]. */
 function withCall<Work extends FailedWork>(whole: Work, call: FailedWork): Work {
@@ -274,15 +284,17 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#concerned ??= concernedBy(this.#all())
     if (!this.#concerned.has(deleted)) return
     const own = this.#all().filter(
-      ({ origin, target, at }) => (isGone(target) || isFrom(origin)) && at <= until,
+      (letter) =>
+        (isGone(letter.target) || isFrom(letter.origin)) && letter.at <= until && !isHalfDoneStub(letter),
     )
     if (own.length === 0) return
     for (const letter of own) {
       const { id, runs, at, target } = letter
-      if (isGone(target)) this.#remove(letter)
+      const stub = isGone(target) ? stubIfHalfDone(letter) : stubOf(letter)
+      if (stub === undefined) this.#remove(letter)
       else {
-        this.state.bytes -= sizeOf(letter)
-        this.state.letters.set(id, { ...stubOf(letter), id, runs, at })
+        this.#release(letter)
+        this.state.letters.set(id, { ...stub, id, runs, at })
       }
     }
     this.#updateNotice()
@@ -353,6 +365,11 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   #remove(letter: StoredLetter): void {
     this.state.letters.delete(letter.id)
+    this.#release(letter)
+  }
+
+  /** Call it when a letter goes, or becomes a stub. */
+  #release(letter: StoredLetter): void {
     this.state.bytes -= sizeOf(letter)
     const alarm = alarmOf(letter)
     if (alarm !== undefined) this.state.alarms.delete(alarm)

@@ -19,7 +19,7 @@ import type {
 import { type ActorKey, actorKey, type CallerId } from '../../../mesh/ids.ts'
 import { ActorError, CodedError, hasCode, MeshError } from '../../api/errors.ts'
 import { NO_ARGUMENTS } from '../call/target.ts'
-import { joinWrites, nameWrites, repeatsAfter } from '../call/writes.ts'
+import { joinWrites, nameWrites, repeatsAfter, type Writes } from '../call/writes.ts'
 import type { ErrorAnswer } from '../messages/frames.ts'
 import { textOf, whereThrown } from '../messages/remote-error.ts'
 import { DEAD_LETTERS_TYPE, JOBS_TYPE } from '../type/reserved.ts'
@@ -216,6 +216,22 @@ export const withoutArguments = (
   cause,
   code: ERASED,
 })
+
+/** The stub of work that was half done when its actor was deleted [deletion-reports-half-done]. `name`: see `CallIssuer.call`. */
+export const halfDoneStub = (
+  work: Pick<FailedWork, 'target' | 'method' | 'attempts'>,
+  name: string,
+  writes: Writes,
+): FailedWork => ({
+  ...withoutArguments(
+    work,
+    `this work was half done when its actor was deleted, and its arguments were erased with that actor. Check ${writes ? `the effect of ${nameWrites(writes)}` : 'its effects'}, finish or undo the work by hand, and drop the letter`,
+  ),
+  origin: { call: name },
+})
+
+export const isHalfDoneStub = ({ code, origin }: FailedWork): boolean =>
+  code === ERASED && origin.call !== undefined
 
 export const isForDeleted = (target: ActorKey, error: unknown): boolean =>
   hasCode(error, 'NOT_FOUND') && error.wasDeleted === true && error.actor === target

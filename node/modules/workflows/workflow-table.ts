@@ -196,6 +196,14 @@ export class WorkflowTable implements Section {
     const open = this.openSteps()
     return open.length === 0 ? undefined : open.reduce((at, { dueAt = at }) => Math.min(at, dueAt), Infinity)
   }
+  get unfinishedRuns(): readonly (readonly [n: number, method: string])[] {
+    const running = this.all().filter(({ head }) => head.failure === undefined)
+    return running.flatMap(({ head, steps }) =>
+      [...steps.values()].flatMap(({ n, end }) =>
+        n > 0 && end === undefined ? [[n, head.method] as const] : [],
+      ),
+    )
+  }
   get(id: string): WorkflowEntry | undefined {
     return this.#all.get(id)
   }

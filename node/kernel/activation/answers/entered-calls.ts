@@ -22,11 +22,8 @@
 //   dead letter.
 // - [step-calls-finish] Later sends and calls from steps of the same caller wait for an unfinished call of a step, because they
 //   may be meant to undo it.
-// - [deletion-fails-entered-calls] A deletion stores an error for each half-done call, and the tombstone keeps that error. Otherwise
-//   a retry would begin anew at the next incarnation, which has no trail, and would repeat the call's writes to other actors.
 
 import { entryTextOf, isOldPath, letterTextOf } from '../../../../checkpoint/old-formats/old-work.ts'
-import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import type { SettledCall } from '../../../../checkpoint/records/call-table.ts'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { type CallKey, placeOf, type SettledKey } from '../../../../checkpoint/records/key-table.ts'
@@ -38,20 +35,20 @@ import {
   nextMethodOf,
   type TaskQueueChange,
 } from '../../../../checkpoint/records/task-queue.ts'
-import { type ActorKey, actorCaller, actorOfCaller } from '../../../../mesh/ids.ts'
+import { actorCaller, actorOfCaller } from '../../../../mesh/ids.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { hashOf, seedAt, seedOf } from '../../call/keys.ts'
 import type { RepeatRule } from '../../call/repeat-rules.ts'
-import { joinWrites, type Writes, writesIn } from '../../call/writes.ts'
+import { type Writes, writesIn } from '../../call/writes.ts'
 import { type Answer, type CallFrame, type ErrorAnswer, letterOf } from '../../messages/frames.ts'
-import { type ErrorFrame, fromFrame, toFrame } from '../../messages/remote-error.ts'
+import { type ErrorFrame, fromFrame } from '../../messages/remote-error.ts'
 import { causeOf, deadLetter, runName, withdrawLetter } from '../../task-queue/failed-work.ts'
 import { FINISH_MS, Finisher, type ResumeCall } from '../../task-queue/finisher.ts'
 import type { TaskQueueRunner } from '../../task-queue/task-queue-runner.ts'
 import { withVersion } from '../../type/stored-work.ts'
 import { isResumedAlone, keepUntil, type MethodCall, markEntered, type ResumableCall } from '../calls/call.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
-import { errorIdOf, finalErrorIdOf, isInsistent, isSend } from '../shared/callers.ts'
+import { errorIdOf, isInsistent, isSend } from '../shared/callers.ts'
 import { errorKeyOf, expiryOf } from './keyed-calls.ts'
 
 type Changes = readonly TaskQueueChange[]
@@ -89,21 +86,6 @@ export const trailIsGone = ({ actor, method }: CallFrame): Error =>
     'AMBIGUOUS_RERUN',
     `${actor}.${method} was half done, but its actor no longer has that call. A repeat has finished it, or it has waited too long. Check its effects, because another retry begins anew, with the first arguments, and repeats its calls`,
   )
-
-/** Ends the half-done calls of a deleted actor, with one record for each [deletion-fails-entered-calls]. */
-export function failEnteredCalls(actor: ActorKey, log: ActorLog, wall: number): void {
-  for (const { id, n, progress, waiter, key, method } of [...log.taskQueue.calls()]) {
-    if (n === 0 && progress === undefined) continue // [void-trail-is-dropped]
-    const message = `${actor}.${method} was half done when its actor was deleted. Check its effects on other actors, because a new call repeats them`
-    const error = toFrame(new MeshError('AMBIGUOUS_RERUN', message, { executed: 'unknown' }))
-    // The checkpoints go with the actor, so a retry repeats all that the call has done before them.
-    const writes = joinWrites(progress && [`${actor}.${method}`], writesIn(log.taskQueue.trail(n)))
-    const result = encode({ kind: 'error', error, ...(writes && { writes }) } satisfies ErrorAnswer)
-    const call = { ...finalErrorIdOf(waiter.id), lowWaterMarks: { own: 0, all: 0 }, result }
-    const keyEntry = key && { ...key, until: expiryOf(key, wall), result: encode(error), isError: true }
-    log.commit(undefined, call, [['ended', id]], false, `#threw ${method}`, keyEntry)
-  }
-}
 
 export class EnteredCalls {
   readonly finisher: Finisher

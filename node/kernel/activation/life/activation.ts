@@ -16,7 +16,6 @@ import { deliverLastSends } from '../../task-queue/last-sends.ts'
 import type { ActorEntry } from '../../type/actor-entry.ts'
 import { DELETE, STEP } from '../../type/reserved.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
-import { failEnteredCalls } from '../answers/entered-calls.ts'
 import type { Branch } from '../branch/branch.ts'
 import { Outcomes } from '../branch/outcomes.ts'
 import { type Activity, activityOf, type RunDetails, runsOf } from '../calls/activity.ts'
@@ -33,7 +32,8 @@ import { expectSuspect } from '../poison/suspects.ts'
 import { deletionOf, isAdminCall } from '../run/system-calls.ts'
 import { haltedByBug } from '../shared/health.ts'
 import { Activator } from './activator.ts'
-import { receiveAdminCall, runAdminCall } from './admin-calls.ts'
+import { awaitsReruns, receiveAdminCall, runAdminCall } from './admin-calls.ts'
+import { endHalfDoneWork } from './half-done.ts'
 import { ASLEEP, type LifeEffect, type LifeEvent, type LifePhase, type LifeSituation, next } from './life.ts'
 import type { LiveActor } from './live-actor.ts'
 import type { SleepingReader } from './sleeping-reader.ts'
@@ -217,7 +217,7 @@ export class Activation {
     this.#send('call')
   }
 
-  /** Attends to the calls that a reader has left in the mailbox. */
+  /** Attends to the calls that a reader has left in the mailbox, or to a deletion that keeps its place there. */
   resume(): void {
     this.#send('call')
   }
@@ -424,7 +424,10 @@ export class Activation {
     // A provisional actor with a half-done call counts as an actor: that call has to be finished [enqueued-call-finishes].
     else if (living.absence === 'provisional' && living.taskQueue.callCount === 0) log = 'provisional'
     if (first === undefined) return { log, isSaved, mailbox: 'empty' }
-    if (isAdminCall(first.frame)) return { log, isSaved, mailbox: 'admin' }
+    if (isAdminCall(first.frame)) {
+      const needsObject = first !== this.#urgent && awaitsReruns(this, first.frame)
+      return { log, isSaved, mailbox: needsObject ? 'call' : 'admin' }
+    }
     const answer = this.log.isLoaded && answerWithoutObject(first, this.log.now, this.#init)
     return { log, isSaved, mailbox: answer ? 'answer' : 'call' }
   }
@@ -640,7 +643,7 @@ export class Activation {
       this.pending.report('')
     }
     signal.throwIfAborted()
-    failEnteredCalls(entry.key, log.existing, services.clock.wall())
+    endHalfDoneWork(entry, log.existing, services)
     this.pending.hook = services.waits(entry.key)
     await deliverLastSends(
       entry,

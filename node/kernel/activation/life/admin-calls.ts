@@ -34,6 +34,7 @@ import {
   tasksOfRestore,
 } from '../run/system-calls.ts'
 import { afterFailure, forgiven } from '../shared/health.ts'
+import { hasReruns, isGentleDeletion } from './half-done.ts'
 import type { LifePhase } from './life.ts'
 
 /** An admin call keeps its place in the mailbox for this long. Then it overtakes the other calls, if the actor is stuck. */
@@ -49,6 +50,7 @@ interface Administered extends Pick<Parts, 'log' | 'pending'> {
   readonly live: { readonly mayHang: boolean; readonly isSpoiled: boolean } | undefined
   readonly receiver: { receive(frame: CallFrame, reply: Reply): void } | undefined
   administer(call: PendingCall, event?: 'kill'): void
+  resume(): void
 }
 
 /** Queues the call. A forced call kills the object at once. */
@@ -60,10 +62,18 @@ export function receiveAdminCall(actor: Administered, frame: CallFrame, reply: R
     const call = pending.insert(frame, reply)
     pending.queue(call)
     if (isForced) return kill(actor, call)
-    if (pending.queued === 1 || cannotStart(actor)) return actor.administer(call)
+    // Only the log can say whether the deletion has to wait, and a broken actor would not load it for a call.
+    const mayWait = log.isLoaded ? awaitsReruns(actor, frame) : isGentleDeletion(frame)
+    if (cannotStart(actor) || (pending.queued === 1 && (!mayWait || actor.phase === 'broken')))
+      return actor.administer(call)
+    if (mayWait) actor.resume()
   }
   overtakeIfStuck(actor, frame)
 }
+
+/** Whether the admin call needs an object first, although no other call is queued before it [deletion-awaits-reruns]. */
+export const awaitsReruns = (actor: Administered, frame: CallFrame): boolean =>
+  isGentleDeletion(frame) && hasReruns(actor.log.living) && !cannotStart(actor)
 
 /**
  * Only force aborts a round [call-stops-between-rounds]. The next object would resume a round that a kill has merely interrupted.
