@@ -171,3 +171,18 @@ test('a host whose class fails for many states stops a roll-out, but one unfit a
     err: 'mesh: not after 150 ms: replicas-ok: its class Counter fails\n',
   })
 })
+
+test.each(['replicas-ok', 'migrated'])(
+  'the time-out holds while the mesh does not answer: %s',
+  async (name) => {
+    const node = await healthy()
+    const never = () => new Promise<never>(() => {})
+    node.readiness.whyUnproven = never
+    node.admin.actors.migrate = never
+    node.admin.actors.migrations = () => [{ type: 'Counter', phase: 'done' } as never]
+    expect(await cli(['wait', '--for', name, ...SOON], { node })).toMatchObject({
+      code: 10,
+      err: `mesh: not after 150 ms: ${name}: the mesh has not answered. "mesh status" says why\n`,
+    })
+  },
+)

@@ -74,7 +74,7 @@ It also waits for a node that is not running yet, or is stopping. Exits 10 on ti
     const began = performance.now()
     const deadline = began + timeout
     for (;;) {
-      const lacking = await lackingNow(run, conditions)
+      const lacking = await lackingNow(run, conditions, deadline)
       const waitedMs = Math.round(performance.now() - began)
       const listed = lacking.map(({ name, lacks }) => ({ condition: name, is: lacks }))
       if (lacking.length === 0) {
@@ -109,9 +109,10 @@ const textOf = (lacking: readonly Lacking[]): string =>
 async function lackingNow(
   run: CommandRun,
   conditions: readonly WaitCondition[],
+  deadline: number,
 ): Promise<readonly Lacking[]> {
   // Makes a new client each time, because a restarted node has another socket.
-  const control = run.services.control(run.options().dataDir)
+  const control = run.services.control(run.options().dataDir).until(deadline)
   try {
     const [status, members, groups] = [
       await control.send('GET /v1/status'),
@@ -120,7 +121,12 @@ async function lackingNow(
     ]
     if (status.stopping) return [{ name: 'node', lacks: 'it is stopping' }]
     const all = conditions.map(async ({ name, lacks }) => {
-      const instead = await lacks({ status, members, groups }, control)
+      const instead = await Promise.try(lacks, { status, members, groups }, control).catch((error) =>
+        // The node has just answered, so it is the mesh that keeps it waiting.
+        error.code === 'NO_ANSWER'
+          ? 'the mesh has not answered. "mesh status" says why'
+          : Promise.reject(error),
+      )
       return instead === undefined ? [] : [{ name, lacks: instead }]
     })
     return (await Promise.all(all)).flat()

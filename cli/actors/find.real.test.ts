@@ -119,3 +119,12 @@ test('an export waits for a slow reader, and does not pass for whole when it is 
   read.resolve()
   expect(await run.exit).toBe(130)
 })
+
+test('the time-out holds while the index does not answer', async () => {
+  const node = await fakeNode()
+  vi.spyOn(node, 'index').mockReturnValue({ status: () => new Promise(() => {}) } as never)
+  expect(await cli(['actors', 'find', 'Ticket', 'mine', '--timeout', '50ms'], { node })).toMatchObject({
+    code: 10,
+    err: expect.stringContaining('has not answered in time'),
+  })
+})

@@ -73,14 +73,20 @@ async function untilReady(
 ): Promise<void> {
   const { dataDir, json, timeout = WAIT_MS } = run.options<Options>()
   const deadline = performance.now() + timeout
+  const control = run.services.control(dataDir).until(deadline)
+  const title = `${asked.type}.indexes.${asked.index}`
+  const notReady = (message: string): ControlError =>
+    new ControlError({ code: 'INDEX_NOT_READY', message: `${message}. --timeout waits longer` })
   for (let said = ''; ;) {
-    const status = await run.services.control(dataDir).send('POST /v1/index/status', asked)
+    const status = await control.send('POST /v1/index/status', asked).catch((error: ControlError) => {
+      if (error.code !== 'NO_ANSWER' || performance.now() < deadline) throw error
+      throw notReady(`${title} has not answered in time. "mesh status" says if the mesh is in trouble`)
+    })
     const { ready, rows, why } = status
     if (ready) return run.io.err(caveats(asked.type, status))
-    const message = `${asked.type}.indexes.${asked.index} is not ready, with ${count(rows, 'row')} so far: ${why}`
+    const message = `${title} is not ready, with ${count(rows, 'row')} so far: ${why}`
     const leftMs = deadline - performance.now()
-    if (leftMs <= 0)
-      throw new ControlError({ code: 'INDEX_NOT_READY', message: `${message}. --timeout waits longer` })
+    if (leftMs <= 0) throw notReady(message)
     if (!json && message !== said) run.io.err(`${printable(message)}\n`)
     said = message
     await sleep(Math.min(LOOK_MS, leftMs))

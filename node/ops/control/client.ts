@@ -23,6 +23,8 @@ const afterCall = (timeoutMs = DEFAULT_TIMEOUT_MS): number => Math.min(timeoutMs
 const IMPORT_MS = 2 * afterCall()
 /** Every replica has time to answer, and then every boot is recovered. */
 const GIVE_UP_MS = 90_000
+/** For a request just before a deadline, so that a short time-out still gets one answer. */
+const LAST_ANSWER_MS = 1000
 /** Enough for a hundred gigabytes. */
 const COPY_MS = 6 * 3600_000
 
@@ -55,6 +57,7 @@ interface ExportedActor {
 export class ControlClient {
   readonly #socket: ControlSocket
   readonly #onSlow: () => void
+  #deadline = Number.POSITIVE_INFINITY
 
   /** `onSlow` is called for each POST to the node that has no answer after three seconds. `isHeld` says whether a process has the directory's lock. */
   constructor(
@@ -74,6 +77,12 @@ export class ControlClient {
     })
   }
 
+  /** For a command with `--timeout`: `send` rejects with NO_ANSWER soon after this `performance.now()`. */
+  until(deadline: number): this {
+    this.#deadline = deadline
+    return this
+  }
+
   /** Sends a request of routes.ts. The body may be left out if no field is required. */
   send<R extends ControlRoute>(
     route: R,
@@ -82,7 +91,10 @@ export class ControlClient {
     const isPost = route.startsWith('POST')
     const isCall = route === 'POST /v1/call' || route === 'POST /v1/call/send'
     const call = isCall ? (body as RequestOf<'POST /v1/call'>) : undefined
-    const waitMs = WAIT_MS[route] ?? (isPost ? afterCall(call?.timeoutMs) : ANSWER_MS)
+    const waitMs = Math.min(
+      WAIT_MS[route] ?? (isPost ? afterCall(call?.timeoutMs) : ANSWER_MS),
+      Math.max(Math.ceil(this.#deadline - performance.now()), LAST_ANSWER_MS),
+    )
     // A call without a time-out may compute for hours, so only a silent node ends the wait.
     const probe = call && call.timeoutMs === undefined ? this.#probe : undefined
     const answer = this.#socket.send(route, body, waitMs, { probe })
@@ -189,7 +201,7 @@ export class ControlClient {
 
   /**
    * Follows a stream, without a time limit. The node waits for a slow `onChange`. Resolves after the last line, or when the
-   * signal is aborted. Rejects with the error that ended the stream, or `NO_ANSWER` if the node is gone.
+   * signal is aborted. Rejects with the error that ended the stream, or `NO_ANSWER` if the node is gone or frozen.
    */
   follow<R extends ControlRoute>(
     route: R,
@@ -208,12 +220,20 @@ export class ControlClient {
     parse?: LineParser,
   ): Promise<void> {
     const whole = new AbortController()
+    // A stream may be silent for hours, so only another request tells whether the node still runs.
+    const frozen = Promise.withResolvers<never>()
+    const silence = setTimeout(() => this.#probe().then(() => silence.refresh(), frozen.reject), afterCall())
     const heard = (line: unknown): unknown => {
+      silence.refresh()
       const { change, done, error } = line as WatchLine<never>
       if (error !== undefined) throw errorFromWire({ error })
       if (done) whole.abort()
       return change === undefined ? undefined : onChange(change)
     }
-    return this.#socket.lines(route, body, heard, AbortSignal.any([signal, whole.signal]), parse)
+    const lines = this.#socket.lines(route, body, heard, AbortSignal.any([signal, whole.signal]), parse)
+    return Promise.race([lines, frozen.promise]).finally(() => {
+      clearTimeout(silence)
+      whole.abort()
+    })
   }
 }

@@ -18,6 +18,7 @@ import { readLocation, socketIn } from './location.ts'
 import { toReadable } from './readable.ts'
 import type { AnswerOf } from './routes.ts'
 import type { ControlServer } from './serve.ts'
+import { ControlSocket } from './socket.ts'
 import { FAKE_MEMBERS, FAKE_STATUS, FakeNode, startControlServer } from './test-support/fake-node.ts'
 
 function dataDir(suffix = ''): string {
@@ -266,4 +267,18 @@ test('cycles and extreme depth end', () => {
   let deep: unknown = 0
   for (let i = 0; i < 10_000; i += 1) deep = { deep }
   expect(JSON.stringify(toReadable(deep))).toContain('…')
+})
+
+test('a silent stream lasts while its node answers, and ends once that is frozen', async () => {
+  const { client } = await serve()
+  vi.spyOn(ControlSocket.prototype, 'lines').mockReturnValueOnce(new Promise(() => {}))
+  const probe = vi.spyOn(client, 'send').mockResolvedValue([] as never)
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const ended = code(client.backup({}, async () => {}))
+  await vi.advanceTimersByTimeAsync(120_000)
+  expect(probe).toHaveBeenCalledTimes(3)
+  probe.mockRejectedValue({ code: 'NO_ANSWER' })
+  await vi.advanceTimersByTimeAsync(35_000)
+  expect(await ended).toBe('NO_ANSWER')
 })

@@ -150,7 +150,7 @@ export const controlRoutes = (
       })),
   ),
 
-  /** A migration can take hours, so this answers after `waitMs` at the latest. `status` is left out while no host has the type. */
+  /** A migration can take hours, so this waits only `waitMs` for it. `status` is left out while no host has the type. */
   'POST /v1/migrate': route(
     { type: filled, to: optional(count), waitMs: shortWait },
     async ({ type, to, waitMs }) => {
