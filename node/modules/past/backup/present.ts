@@ -20,6 +20,8 @@ import { ACKNOWLEDGED_MS, takeWatermark, watermarkBeyond } from '../archive/wate
 import type { PastParts } from '../parts.ts'
 
 const FLUSH_MS = 3000
+/** Without a majority, no recovery is under way. So a peer that is cut off waits only as long as a call does. */
+const CUT_OFF_MS = 30_000
 
 /** A host answers when all its changes so far are durable: those of `type`, or of all types. */
 export const FLUSH = requestType(
@@ -91,16 +93,17 @@ export async function momentOnDisks(parts: PastParts, stamp: number, maySkip: bo
 
 /** Repeats `find` while the mesh is unavailable, as during a recovery. After `ACKNOWLEDGED_MS`, `find` may skip the lost host. */
 export async function patiently<Found>(
-  { clock, checkOpen }: PastParts,
+  { clock, checkOpen, mesh }: PastParts,
   patienceMs: number,
   find: (maySkip: boolean) => Promise<Found>,
 ): Promise<Found> {
-  const [skipAt, until] = [clock.now() + ACKNOWLEDGED_MS, clock.now() + patienceMs]
+  const began = clock.now()
   for (const pause = new Backoff(50, 1000); ; await sleep(clock, pause.next())) {
     checkOpen()
     try {
-      return await find(clock.now() >= skipAt)
+      return await find(clock.now() >= began + ACKNOWLEDGED_MS)
     } catch (error) {
+      const until = began + (mesh.isCutOff ? CUT_OFF_MS : patienceMs)
       if (!hasCode(error, 'MESH_UNAVAILABLE') || clock.now() >= until) throw error
     }
   }
