@@ -138,3 +138,16 @@ test('an export has the present version of each state that can be migrated', asy
     { name: 'bob', version: 0, state: { cents: -1 } },
   ])
 })
+
+test('--follow says how to go on after its node has stopped, and that leaves no gap', async () => {
+  const first = await stage()
+  await first.account('ada').put(1)
+  const run = startCli(['export', 'Account', '--follow', '--data-dir', first.dataDir])
+  await expect.poll(run.out).toContain('ada')
+  await first.node[CLOSE]()
+  expect(await run.exit).toBe(10)
+  const [, cursor] = /give --after '?([^'\s]+)/.exec(run.err())!
+  const next = await stage(Account, first.dataDir)
+  await next.account('bob').put(2)
+  expect((await next.exported('--after', cursor!)).lines).toMatchObject([{ name: 'bob' }])
+})

@@ -1,10 +1,12 @@
 // `mesh export`: writes the change feed of a type as JSON lines, or the stored state of one actor.
 
 import { StringDecoder } from 'node:string_decoder'
+import { commandLine } from '../node/api/command-line.ts'
 import type { ExportEnd } from '../node/modules/queries/index.ts'
+import { ControlError } from '../node/ops/control/wire.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { InterruptedError, sayIncomplete, UsageError } from './helpers/errors.ts'
-import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
+import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
 import { count, wrap } from './helpers/output.ts'
 import { parseActor } from './helpers/parse.ts'
@@ -53,7 +55,9 @@ Without --follow, all states are of one moment, with every call that was answere
     const forget = io.onSignal(() => over.abort())
     // A long line takes several turns to write. Neither the next line nor Ctrl-C may come between its pieces.
     let written = Promise.resolve()
+    let last: Buffer | undefined
     const write = (line: Buffer): Promise<void> => {
+      last = line
       written = written.then(() => writeLine(io, line))
       return written.then(() => io.flushed())
     }
@@ -62,6 +66,8 @@ Without --follow, all states are of one moment, with every call that was answere
       end = await run.services
         .control(dataDir)
         .exportType({ type: argument(run, 0), after, follow }, write, over.signal)
+    } catch (error) {
+      throw follow ? withWayOn(error, last === undefined ? after : cursorOf(last)) : error
     } finally {
       await written.finally(forget)
       await io.flushed()
@@ -70,6 +76,19 @@ Without --follow, all states are of one moment, with every call that was answere
     if (follow) return EXIT.ok
     throw new InterruptedError('the export has stopped before its end, so states may be missing', [])
   },
+}
+
+/** The cursor is a line's last field, so a large state before it is not parsed. */
+const cursorOf = (line: Buffer): string =>
+  JSON.parse(`{${line.subarray(line.lastIndexOf('"cursor":'))}`).cursor
+
+/** A feed that has lost its node or its mesh can go on later, without a gap. */
+function withWayOn(error: unknown, cursor: string | undefined): unknown {
+  if (cursor === undefined || !(error instanceof ControlError)) return error
+  const code = exitCodeOf(error.code)
+  if (code !== EXIT.unavailable && code !== EXIT.notRunning) return error
+  const flag = commandLine('--after', [cursor])
+  return new ControlError({ ...error.wire, message: `${error.message}. To go on from here, give ${flag}` })
 }
 
 function report(

@@ -2,7 +2,6 @@
 
 import { withNames } from '../mesh/peer-names.ts'
 import type { ActorsRescue, RegistryRescue } from '../node/api/admin.ts'
-import { commandLine } from '../node/api/command-line.ts'
 import { advised } from './helpers/advice.ts'
 import type { CommandRun, CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -45,7 +44,7 @@ async function rescueRegistry(run: CommandRun): Promise<RegistryRescue> {
   const { dataDir, acceptLoss } = run.options<Options>()
   const outcome = await run.services.control(dataDir).send('POST /v1/rescue-registry', { acceptLoss })
   const nameOf = await peerNames(run, [outcome.holder, ...outcome.replicas])
-  run.print(outcome, () => registryText(outcome, nameOf))
+  run.print(outcome, () => registryText(outcome, nameOf) + proceeding(run, outcome))
   return outcome
 }
 
@@ -53,9 +52,14 @@ async function rescueActors(run: CommandRun, target: string): Promise<ActorsResc
   const { dataDir, acceptLoss } = run.options<Options>()
   const outcome = await run.services.control(dataDir).send('POST /v1/rescue-actors', { target, acceptLoss })
   const nameOf = await peerNames(run, [outcome.peer])
-  run.print(outcome, () => actorsText(outcome, nameOf))
+  const boot = withNames(outcome.boot, nameOf)
+  run.print(outcome, () => actorsText(outcome, nameOf) + proceeding(run, outcome, boot))
   return outcome
 }
+
+/** With the data directory, because the default one may belong to another mesh. */
+const proceeding = (run: CommandRun, { done }: { readonly done: boolean }, boot?: string): string =>
+  done ? '' : `Nothing was done. To proceed: ${advised(run, 'rescue --accept-loss', boot)}\n`
 
 function registryText(outcome: RegistryRescue, nameOf: NameOf): string {
   const { holder, replicas, missing, records, done, reports } = outcome
@@ -68,13 +72,12 @@ function registryText(outcome: RegistryRescue, nameOf: NameOf): string {
     'It loses later changes of the registry, such as shards moved and peers admitted. Later records in the journals that are here are used.',
     'If an actor has lost a majority of its replicas too, its latest acknowledged calls may be lost. Every actor is reported.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
-    'Nothing was done. To proceed: mesh rescue --accept-loss',
   ]
     .map((line) => wrap(line))
     .join('')
 }
 
-function actorsText({ boot, peer, actors, waitingFor, done, reports }: ActorsRescue, nameOf: NameOf): string {
+function actorsText({ peer, actors, waitingFor, done, reports }: ActorsRescue, nameOf: NameOf): string {
   if (done) return describeReports(reports, nameOf, true)
   const more = actors.length > MAX_NAMED ? `, and ${actors.length - MAX_NAMED} more` : ''
   const named = actors.slice(0, MAX_NAMED).join(', ')
@@ -83,7 +86,6 @@ function actorsText({ boot, peer, actors, waitingFor, done, reports }: ActorsRes
     `${count(actors.length, 'shard')} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
     'Each would continue from its last record on a replica that is here. Later calls are lost, acknowledged or not.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
-    `Nothing was done. To proceed: ${commandLine('mesh rescue', [withNames(boot, nameOf)], { '--accept-loss': true })}`,
   ]
     .map((line) => wrap(withNames(line, nameOf)))
     .join('')

@@ -4,6 +4,7 @@ import { statSync } from 'node:fs'
 import type { RestoreOutcome } from '../node/api/admin.ts'
 import { commandLine } from '../node/api/command-line.ts'
 import { restoreMesh } from '../node/on-demand.ts'
+import { advised } from './helpers/advice.ts'
 import {
   gapText,
   iso,
@@ -82,26 +83,28 @@ async function restoreFrom(run: CommandRun, source: string): Promise<undefined> 
   const restored = await withProgress(run, 'restoring', (onProgress) =>
     restoreMesh({ url: source, ...readerKeyOf(run) }, dataDir, { at, timeline, takeOver, onProgress }),
   ).finally(unlisten)
-  run.print({ dataDir, ...restored }, () => restoredText(restored, source, options))
+  run.print({ dataDir, ...restored }, () => restoredText(run, restored, source))
   return undefined
 }
 
-function restoredText(restored: RestoreOutcome, address: string, options: Options): string {
+/** Each command names the new directory, because the default one may be the original's. */
+function restoredText(run: CommandRun, restored: RestoreOutcome, address: string): string {
+  const options = run.options<Options>()
   const { dataDir, keyFile, takeOver } = options
   const archive = takeOver ? { '--archive': address, '--archive-key-file': keyFile } : {}
   const start = commandLine('mesh node', [], { '--data-dir': dataDir, ...archive })
   const isFile = statSync(address, { throwIfNoEntry: false })?.isFile()
   const ofArchive = takeOver
     ? 'With that --archive on all hosts, it goes on in the same archive, in a timeline of its own.'
-    : `It is a copy, and writes nothing to ${address}. Give it another --archive, or none. If the former mesh is gone for good, start it with that address, and run "mesh archive take-over".`
+    : `It is a copy, and writes nothing to ${address}. Give it another --archive, or none. If the former mesh is gone for good, start it with that address, and run "${advised(run, 'archive take-over')}".`
   return [
     `${dataDir} is a new mesh with ${count(restored.actors, 'actor')}, as of ${iso(restored.at)}.\n`,
     earlierText(restored, options.at),
     lacksLine(restored.lacks),
     ...(restored.warnings ?? []).map((warning) => wrap(`Warning: ${warning}.`)),
     `Start its first peer with\n  ${start} --actors <module>\n`,
-    'and invite the others with "mesh members invite", or give them the mesh.secret of that directory.\n',
-    'It is paused: no alarm, job, workflow, stored send or half-done call runs until "mesh resume".\n',
+    `and invite the others with "${advised(run, 'members invite')}", or give them the mesh.secret of that directory.\n`,
+    `It is paused: no alarm, job, workflow, stored send or half-done call runs until "${advised(run, 'resume')}".\n`,
     isFile ? '' : wrap(ofArchive),
   ].join('')
 }

@@ -33,7 +33,7 @@ export class CatchUps {
         end(
           new MeshError(
             'MESH_UNAVAILABLE',
-            'no head answered in time. Too few peers that keep the registry can be reached',
+            'no head answered in time. Too few peers that keep the registry can be reached: "mesh status" says which to start',
           ),
         ),
       )

@@ -212,6 +212,8 @@ export const registryOf = (mesh: Pick<MeshHandle, 'registry'>): RegistryState =>
 export const nodeClosed = (failure: Error | undefined): Error =>
   new MeshError(
     'MESH_UNAVAILABLE',
-    failure ? `this node has stopped: ${failure.message}` : 'this node is closed: create another',
+    failure
+      ? `this node has stopped: ${failure.message}`
+      : 'this node is closed: try again once a new one runs',
     { executed: 'no', ...(failure && { cause: failure }) },
   )

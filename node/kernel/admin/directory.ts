@@ -101,8 +101,11 @@ export class Directory {
     return { actors, unreadable: [...behind, ...unreadable] }
   }
 
-  /** Like {@link list}, but waits until no actor can be missing. Rejects with MESH_UNAVAILABLE. */
-  async listComplete(range: NameRange): Promise<ActorListing> {
+  /** Like {@link list}, but waits until no actor can be missing. Rejects with MESH_UNAVAILABLE, and the caller's `advice`. */
+  async listComplete(
+    range: NameRange,
+    advice = 'Try again when "mesh status" has no warnings',
+  ): Promise<ActorListing> {
     const { clock, checkOpen } = this.#init
     const until = clock.now() + TIMEOUT_MS
     for (const pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS); ; await sleep(clock, pause.next())) {
@@ -112,7 +115,7 @@ export class Directory {
       if (clock.now() >= until)
         throw new MeshError(
           'MESH_UNAVAILABLE',
-          `the list may lack actors: ${listed.unreadable.join('; ')}. Try again later, or give allowPartial: true to get those that are in reach`,
+          `the list may lack actors: ${listed.unreadable.join('; ')}. ${advice}`,
           { executed: 'no' },
         )
     }

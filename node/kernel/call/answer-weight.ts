@@ -18,7 +18,7 @@ const lengthOf = (encoded: readonly Uint8Array[]): number =>
 export const heapFull = (what: string, executed: Executed): Error =>
   new MeshError(
     'OVERLOADED',
-    `the memory of this peer is too full for ${what}. Try again after a pause. If it keeps happening, ask for less at a time, or give the peer more memory (memoryBytes, and --max-old-space-size)`,
+    `the memory of this peer is too full for ${what}. Try again after a pause. If it keeps happening, ask for less at a time, or give the peer more memory (memoryBytes or --memory, and --max-old-space-size)`,
     { executed },
   )
 
@@ -46,7 +46,7 @@ export function ifTooHeavy(
   if (weight <= most) return fitsIntoHeap(limits, encoded) ? undefined : heapFull(what(), executed)
   return new MeshError(
     'TOO_LARGE',
-    `the items in ${what()} would take ${Math.ceil(weight / MIB)} MiB of memory, where this peer allows ${Math.floor(most / MIB)} MiB. Ask for fewer at a time, or give this peer more memory (memoryBytes, and --max-old-space-size)`,
+    `the items in ${what()} would take ${Math.ceil(weight / MIB)} MiB of memory, where this peer allows ${Math.floor(most / MIB)} MiB. Ask for fewer at a time, or give this peer more memory (memoryBytes or --memory, and --max-old-space-size)`,
     { executed },
   )
 }

@@ -79,7 +79,7 @@ export function retriesUsedUp(
   lost: string,
 ): MeshError<'ACTOR_UNAVAILABLE'> {
   const why = `${lost}, and this call may be retried only ${retries} time(s)`
-  const message = `${key} was lost during the call: ${why}. The method may have run, so look at its state before you call it again, or raise maxRetries`
+  const message = `${key} was lost during the call: ${why}. The method may have run, so look at its state before you call it again. A program can also raise maxRetries`
   return new MeshError('ACTOR_UNAVAILABLE', message, { why, since: 0, executed: 'unknown' })
 }
 

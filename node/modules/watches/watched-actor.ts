@@ -100,7 +100,7 @@ const costOf = ({ costMs }: OutgoingWatchStream) => costMs > 0 && { costUs: Math
 const takesTooMuch = (title: string, bytes: number): Error =>
   new MeshError(
     'OVERLOADED',
-    `the watches at the host of ${title} have filled their share of its memory, and this one was among the largest, with ${bytes} bytes in its value and inputs. Watch less at a time, let watchers share equal arguments, or raise memoryBytes`,
+    `the watches at the host of ${title} have filled their share of its memory, and this one was among the largest, with ${bytes} bytes in its value and inputs. Watch less at a time, let watchers share equal arguments, or raise memoryBytes (--memory)`,
   )
 
 export class WatchedActor implements ActorObserver {

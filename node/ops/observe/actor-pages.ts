@@ -48,7 +48,10 @@ export async function actorPage(driver: MeshDriver, runtime: Runtime, query: Act
   const range = { prefix: start, after: after ?? '', limit: limit + 1 }
   const { actors: found, unreadable } = await (query.allowPartial
     ? directory.list(range)
-    : directory.listComplete(range))
+    : directory.listComplete(
+        range,
+        'Try again later, or give allowPartial: true to get those that are in reach',
+      ))
   return {
     actors: found.slice(0, limit).map((entry) => actorStatus(placedAsFound(entry), driver, runtime)),
     next: found.length > limit ? found[limit - 1]?.key : undefined,

@@ -8,7 +8,7 @@ import type { HostServices } from '../shared/services.ts'
 import { type PendingCalls, TOO_LATE } from './pending-calls.ts'
 
 const NO_ROOM =
-  'it waits for a worker, because its host runs as many as its memory and cores allow. Add peers, or raise memoryBytes'
+  'it waits for a worker, because its host runs as many as its memory and cores allow. Add peers, or raise memoryBytes (--memory)'
 
 /** The demand of an actor that has woken for its own alarms or workflows. */
 const OWN_WORK: WorkerDemand = { user: '', depth: 0 }

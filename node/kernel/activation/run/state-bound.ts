@@ -143,7 +143,7 @@ export const textOfBound = ({ stateBytes, arrayBytes, host }: NamedBound): strin
   `${Math.floor(stateBytes / MIB)} MiB of objects and strings, or ${Math.floor(arrayBytes / MIB)} MiB of typed arrays. That follows from the memory of ${host ?? 'its host'}`
 
 export const STATE_ADVICE =
-  'Move its items into actors of their own, or give each host of its class more memory (memoryBytes, and --max-old-space-size)'
+  'Move its items into actors of their own, or give each host of its class more memory (memoryBytes or --memory, and --max-old-space-size)'
 
 const stateFull = (actor: string, weight: Weight, bound: NamedBound): Error =>
   new MeshError(

@@ -194,7 +194,7 @@ describe('history', () => {
     for (const { reason } of (await Promise.allSettled(asked)) as readonly PromiseRejectedResult[])
       expect(reason).toMatchObject({
         code: 'MESH_UNAVAILABLE',
-        message: 'this node is closed: create another',
+        message: 'this node is closed: try again once a new one runs',
       })
   })
 
