@@ -7,6 +7,7 @@
 //   kept it, as in `this.#board = this.state.board = []`.
 
 import { types } from 'node:util'
+import { isOrdinary } from '../../../checkpoint/records/checked.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type Binary, type Patch, patched } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
@@ -35,10 +36,12 @@ import { Freezer } from './freezing.ts'
 import { Shield } from './inherited.ts'
 import { KeptArrays } from './kept-arrays.ts'
 import { ObjectView } from './object-view.ts'
-import { type ChangedLeaves, checkTree } from './tree.ts'
+import { type ChangedLeaves, checkTree, hasProperty } from './tree.ts'
 import type { DeletedKeys, UnknownFields } from './unknown-fields.ts'
 
 const isView = (value: object): boolean => partOf(value) !== undefined
+
+const isBare = (leaf: Binary | Date): boolean => (types.isDate(leaf) ? isOrdinary(leaf) : !hasProperty(leaf))
 
 /**
  * For each large stored array, the copy that a finished read has used. Checking that copy takes a tenth of the time of a new one.
@@ -130,7 +133,8 @@ export class Draft implements CallState, DraftContext {
       const isSame = ArrayBuffer.isView(stored)
         ? areEqual(stored, copy as Binary)
         : Object.is((copy as Date).getTime(), stored.getTime())
-      if (!isSame) parent?.touch().add(key)
+      // A property counts as a change, so that the write is refused. A read stores nothing, and so loses nothing.
+      if (!isSame || (!this.isRead && !isBare(copy))) parent?.touch().add(key)
     })
     return copy
   }
@@ -153,7 +157,7 @@ export class Draft implements CallState, DraftContext {
   #borrow(stored: Binary): Binary {
     const spare = spareCopies.get(stored)?.deref()
     spareCopies.delete(stored)
-    const isIntact = spare?.length === stored.length && areEqual(stored, spare)
+    const isIntact = spare?.length === stored.length && areEqual(stored, spare) && isBare(spare)
     const copy = isIntact ? spare : (leafCopy(stored) as Binary)
     this.#borrowed ??= new Map()
     this.#borrowed.set(stored, copy)

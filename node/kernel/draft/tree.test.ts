@@ -65,3 +65,30 @@ test.each<[string, (game: Game) => unknown]>([
   change(plain)
   expect(exactly(state as Box)).toBe(exactly(plain))
 })
+
+const withShape = <Leaf extends object>(leaf: Leaf): Leaf => Object.assign(leaf, { shape: [2, 3] })
+
+test.each([0, 6, 100_000])(
+  '[array-is-only-numbers] an array of %i numbers may have no property',
+  (length) => {
+    const newModel = () => ({ weights: new Float32Array(length), spare: undefined as unknown })
+    type Model = ReturnType<typeof newModel>
+    const changes: readonly ((model: Model) => unknown)[] = [
+      ({ weights }) => withShape(weights),
+      ({ weights }) => withShape(weights).fill(1, 0, 1),
+      (model) => (model.weights = withShape(new Float32Array(length))),
+      (model) => (model.spare = new Map([['bias', withShape(Buffer.alloc(length))]])),
+    ]
+    for (const change of changes)
+      expect(() => recorded(newModel(), change)).toThrow(
+        /^state\..* is a typed array with a property.* shape:/s,
+      )
+    recorded(newModel(), ({ weights }) => withShape(weights.subarray()).fill(Number.NaN))
+  },
+)
+
+test('a stored Date may get no property', () => {
+  expect(() => recorded(newGame(), ({ since }) => withShape(since))).toThrow(
+    'state.since is a Date with a property shape',
+  )
+})

@@ -3,16 +3,17 @@
 //
 // - [state-is-a-tree] No object that can change is in two places of a state, and no two typed arrays share bytes.
 //   References and frozen objects cannot change. Dates count as values, too, or `{ createdAt: now, updatedAt: now }` would fail.
+// - [array-is-only-numbers] No typed array in a state has a property, as after `weights.shape = [2, 3]`. Only its bytes are stored.
 //
 // The stored state is a tree already, so the walk visits only what a call has changed. It meets an object twice, or it meets a
 // view in a new place while the place from which the view came is unchanged.
 
-import { types } from 'node:util'
+import { inspect, isDeepStrictEqual, types } from 'node:util'
 import { isMap, isSet } from '../../../checkpoint/realms.ts'
 import { type Binary, isPlain } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { MeshError } from '../../api/errors.ts'
-import { isObject, pathTo } from './diff.ts'
+import { isLargeBinary, isObject, pathTo } from './diff.ts'
 import { type DraftPart, type Origin, partOf, pathAt, type VisitMember } from './draft-part.ts'
 
 /** Typed arrays of a state, each with its path. */
@@ -42,7 +43,7 @@ interface Place {
 }
 
 /**
- * Throws UNSERIALISABLE_STATE unless [state-is-a-tree] holds.
+ * Throws UNSERIALISABLE_STATE unless [state-is-a-tree] and [array-is-only-numbers] hold.
  * Encode `state` first: the walk relies on the encoder to refuse cycles and excessive depth.
  */
 export function checkTree(state: unknown, copies?: ArrayOrigins): ChangedLeaves {
@@ -102,6 +103,7 @@ class TreeWalk implements ChangedLeaves {
   }
 
   #visitArray(array: Binary, place: Place): boolean {
+    if (hasProperty(array)) throw withProperty(pathOf(place), array)
     place.isConstant = array.byteLength === 0
     if (place.isConstant) return true
     const path = pathOf(place)
@@ -152,6 +154,20 @@ function forEachMember(container: object, visit: VisitMember): void {
   else for (const key of Object.keys(container)) visit(key, Reflect.get(container, key))
 }
 
+/** The text of a typed array with its properties, but without its numbers. */
+const outlineOf = (array: Binary): string =>
+  inspect(array, { maxArrayLength: 0, maxStringLength: 0, depth: 0, customInspect: false, colors: false })
+
+/**
+ * Takes microseconds at any size. `Object.keys` would make a string for each number, so the array is compared with a bare view of
+ * its bytes. Only Node's own functions can list the other keys alone, and the quicker of the two also compares all bytes.
+ */
+export function hasProperty(array: Binary): boolean {
+  if (array.byteLength === 0) return Object.keys(array).length > 0 // The buffer may be detached, and then has no views.
+  const bare = array.subarray()
+  return isLargeBinary(array) ? outlineOf(array) !== outlineOf(bare) : !isDeepStrictEqual(array, bare)
+}
+
 const isInList = ({ above }: Place): boolean =>
   above !== undefined && (Array.isArray(above.value) || isInList(above))
 
@@ -162,6 +178,13 @@ const inTwoPlaces = (path: string, other: string): Error =>
   new MeshError(
     'UNSERIALISABLE_STATE',
     `${path} is the same object as ${other}, but the two would be stored apart, and a later change would reach only one. Keep it in one place, and its ID or index in the other. If you mean a copy, store snapshot(value) from actor-mesh`,
+    { path },
+  )
+
+const withProperty = (path: string, array: Binary): Error =>
+  new MeshError(
+    'UNSERIALISABLE_STATE',
+    `${path} is a typed array with a property, but only its numbers can be stored: ${outlineOf(array)}. Keep the property beside the array, as in { shape, data }. If a library adds it, give that library array.subarray()`,
     { path },
   )
 

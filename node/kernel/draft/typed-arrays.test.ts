@@ -97,3 +97,11 @@ test('a read that changes its copy has a record, by which it is refused', () => 
   expect(draft.finish()).toBeDefined()
   expect(read(copies)[7]).toBe(0)
 })
+
+test('a read may put a property on its copy of an array, which the next read does not see', () => {
+  const copies = newModel()
+  const draft = beginRead(copies)
+  Object.assign(weightsIn(draft), { shape: [2, 3] })
+  expect(draft.finish()).toBeUndefined()
+  expect('shape' in read(copies)).toBe(false)
+})
