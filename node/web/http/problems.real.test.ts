@@ -106,3 +106,26 @@ test.each([
     expect([problem.executed, isPassing(problem)]).toEqual([shown, false])
   },
 )
+
+test('users with very long IDs can call, and share no keys', async () => {
+  class Counter extends Actor {
+    override state = { count: 0 }
+    add(): number {
+      return ++this.state.count
+    }
+  }
+  const mesh = await createTestMesh({ actors: { Counter }, peers: 1 })
+  const gateway = createGateway(mesh.node, {
+    user: ({ headers }) => ({ id: `${'x'.repeat(3000)}${headers.get('authorization')}` }),
+    actors: (expose) => ({ Counter: expose(Counter, { allow: () => true, methods: { add: [] } }) }),
+  })
+  onTestFinished(async () => {
+    await gateway.close()
+    await mesh.close()
+  })
+  const add = async (authorization: string): Promise<unknown> => {
+    const init = { method: 'POST', headers: { authorization, 'idempotency-key': 'one' } }
+    return (await gateway.fetch(new Request('http://localhost/mesh/Counter/a/add', init))).json()
+  }
+  expect([await add('ada'), await add('bob'), await add('ada')]).toEqual([1, 2, 1])
+})
