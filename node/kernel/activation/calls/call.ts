@@ -61,6 +61,8 @@ export interface PendingWork {
 interface MethodFields {
   /** Set while the call is registered for a poison check, which may begin in the mailbox (suspects.ts). */
   endPoisonCheck?: EndPoisonCheck | undefined
+  /** The call waits to run alone in its worker, or for a call that does (suspects.ts). */
+  awaitsSolitude?: boolean
   /** Set if the call has begun while a disk was full (execution.ts). */
   fullDisk?: FullDiskWrite | undefined
   isInWorker?: boolean

@@ -66,7 +66,7 @@ function runsLong(pending: PendingCalls, call: PendingCall): boolean {
   const isLoading =
     !pending.owner.hasObject && (pending.services.reader.isReceiving || pending.awaitedWorkers > 0)
   if ((pending.owner.isStoring || isLoading) && !call.frame.transaction) return true
-  if (!isQueued(call)) return pending.computes(call)
+  if (!isQueued(call)) return pending.computes(call) || call.awaitsSolitude === true
   return !call.frame.transaction && !call.frame.system && pending.isHeldByComputation()
 }
 

@@ -50,6 +50,11 @@ import { LiveActor } from './live-actor.ts'
 /** Pauses after starts that throw. The longest is short enough that a repaired actor is soon back. */
 const PAUSE_FIRST_MS = 50
 export const START_MOST_MS = 15_000
+/**
+ * The longest pause after a worker has ended during a call. A quarantine stops that call, so longer pauses would only keep other
+ * callers out: a few bad inputs in a row would cost minutes.
+ */
+const AFTER_CALL_MOST_MS = 500
 /** Starts that fail for this long probably need a repair. Callers without a time limit are told so, and may give up. */
 const KEEPS_FAILING_MS = 20_000
 /** Beyond this many crashes in a row, a shard's actors pause before they start. Only briefly: usually the peers are to blame. */
@@ -76,6 +81,8 @@ interface StartFailure {
   readonly isUnfit?: boolean
   /** The object's worker was ended to stop cancelled work, which counts as no failure. */
   readonly wasCancelled?: boolean
+  /** The object's worker has ended while a call was running. */
+  readonly wasInCall?: boolean
   /** The call for which a new actor was being made. */
   readonly creator?: PendingCall | undefined
   /** The answer for `creator` if its arguments have to wait for another release. */
@@ -208,7 +215,7 @@ export class Activator {
   async pause(signal: AbortSignal): Promise<undefined> {
     const { info, services, log, pending } = this.#init
     const { entry, living } = log
-    const { what, cause, isUnfit, wasCancelled, creator, answer } = must(this.#failure, 'the failure')
+    const { what, cause, isUnfit, wasCancelled, wasInCall, creator, answer } = must(this.#failure, 'the failure')
     this.#failure = undefined
     if (wasCancelled) return
     if (services.clock.now() - this.#servedAt >= STEADY_MS) this.#streak = undefined
@@ -236,7 +243,8 @@ export class Activator {
     const isListed = isUnfit && living !== undefined
     if (isListed) services.reports.unfit(entry, cause)
     const told = isListed ? undefined : services.reports.status(entry, living, shown)
-    await (living?.taskQueue.health.haltedBy ? told : sleep(services.clock, this.#streak.pause.next()))
+    if (living?.taskQueue.health.haltedBy) return void (await told)
+    await sleep(services.clock, Math.min(this.#streak.pause.next(), wasInCall ? AFTER_CALL_MOST_MS : START_MOST_MS))
   }
 
   /** Records `health` only if the class has `maxRestarts`. Otherwise a start that always fails would fill the history. */
@@ -445,9 +453,9 @@ export class Activator {
   }
 
   #lost(executor: Executor, failure: StartFailure): void {
-    const { services, log, delegate } = this.#init
+    const { info, services, log, pending, delegate } = this.#init
     if (delegate.live?.executor !== executor) return // During a start, `start` catches the loss.
-    this.#failure = failure
+    this.#failure = { ...failure, wasInCall: info.isolation !== undefined && pending.running().length > 0 }
     services.warn(log.entry, 'an actor is restarted', new ExecutorLost(failure.cause))
     delegate.lost(failure.cause)
   }

@@ -53,7 +53,7 @@ import { MOVING, type PendingCalls, TOO_LATE } from '../calls/pending-calls.ts'
 import { SOURCES, sourceOf } from '../calls/sources.ts'
 import { isParked, isQueued } from '../calls/stages.ts'
 import { createsAnother, ifNoMethodFits, ownSenderOf, refusalWhileProvisional } from '../log/absent.ts'
-import { isSuspect, registerSuspect } from '../poison/suspects.ts'
+import { isSuspect, registerSuspect, Solitude } from '../poison/suspects.ts'
 import type { ActorModule, Companion, CompanionType } from '../run/actor-module.ts'
 import { Execution, type ExecutionInit, type MaybePending } from '../run/execution.ts'
 import { type Hook, type HookControl, runHook } from '../run/hooks.ts'
@@ -101,6 +101,8 @@ export class LiveActor {
   #knownEntered: EnteredCalls | undefined
   #knownTransactions: Transactions | undefined
   #knownOvertaking: Overtaking | undefined
+  /** Made for the first suspect among the reads of an object in a worker. */
+  #solitude: Solitude | undefined
   #stage: LiveActorStage = 'starting'
   /** `taken` while work runs in a turn, or waits for the event loop. */
   #turn: 'taken' | 'free' = 'free'
@@ -142,7 +144,10 @@ export class LiveActor {
       readAgain: (call) => this.#readAgain(call),
       gate: this.#gate,
       isOver: () => this.#isOver,
-      returned: () => this.#returned?.(),
+      returned: () => {
+        this.#returned?.()
+        this.#solitude?.look()
+      },
       stateChanged: () => {
         for (const companion of this.companions) companion.stateChanged?.()
       },
@@ -490,6 +495,7 @@ export class LiveActor {
     this.#knownTransactions?.stop()
     this.executor.notify(true)
     this.#returned?.()
+    this.#solitude?.look()
     for (const work of this.#otherWork?.splice(0) ?? []) void work() // Run the waiting work, so that it sees the end and settles.
   }
 
@@ -733,7 +739,7 @@ export class LiveActor {
     const absent = isProvisional && refusalWhileProvisional(this.#init, frame)
     if (absent) return void this.#gate.answerConfirmed(refusal(absent), reply)
     if (this.#parts.answeredCalls.isInTurn(call.frame))
-      return isSuspect(this.#init, call) ? this.#runSuspect(call) : this.#execution.run(call)
+      return isSuspect(this.#init, call) ? this.#runSuspect(call) : this.#begin(call)
     this.#pending.answer(call, { kind: 'retry', why: 'the send before it has not taken effect' })
     return undefined
   }
@@ -751,11 +757,41 @@ export class LiveActor {
     return createsAnother(this.#init, must(this.#pending.first, 'the first queued call'))
   }
 
-  async #runSuspect(call: MethodCall): Promise<void> {
+  #runSuspect(call: MethodCall): Promise<void> {
+    if (!this.#init.info.isolation || !this.#isPlainRead(call.frame, call.source))
+      return this.#runRegistered(call)
+    this.#solitude ??= new Solitude(
+      this.#init,
+      () => this.#execution.running,
+      () => this.#isOver,
+    )
+    // A registration that ends without a run would clear the blame of the read.
+    return this.#solitude.runRead(call, async () =>
+      this.#mayGoOn(call) ? this.#runRegistered(call) : undefined,
+    )
+  }
+
+  async #runRegistered(call: MethodCall): Promise<void> {
     const refused = await registerSuspect(this.#init, call, this.#pending.waiting, () => this.#isOver)
-    if (this.#isOver) return
-    if (!this.#mayBegin(call.frame, call.source)) this.#pending.answer(call, MOVING)
-    else if (refused === undefined) await this.#execution.run(call)
+    if (!this.#mayGoOn(call)) return
+    if (refused === undefined) await this.#begin(call)
     else this.#pending.answer(call, refused)
+  }
+
+  #begin(call: MethodCall): MaybePending {
+    const held = this.#solitude?.admit(call, this.#isPlainRead(call.frame, call.source)) // [blamed-read-runs-alone]
+    if (held === undefined) return this.#execution.run(call)
+    return held.then(() => {
+      if (!this.#mayGoOn(call)) return undefined
+      return call.cancellation.isCancelled ? this.#pending.answer(call, TOO_LATE) : this.#begin(call)
+    })
+  }
+
+  /** For a call that has waited after its turn had come. If this returns false, the call has been answered. */
+  #mayGoOn(call: MethodCall): boolean {
+    if (this.#isOver) return false
+    const mayBegin = this.#mayBegin(call.frame, call.source)
+    if (!mayBegin) this.#pending.answer(call, MOVING)
+    return mayBegin
   }
 }

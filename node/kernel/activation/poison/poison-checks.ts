@@ -9,7 +9,7 @@
 
 import { hash } from 'node:crypto'
 import { actorOfCaller, type BootId, typeOfActor } from '../../../../mesh/ids.ts'
-import { invariant } from '../../../../mesh/invariant.ts'
+import { invariant, must } from '../../../../mesh/invariant.ts'
 import { isProven, isSame, MOST_LOST, RELAPSED_LOST } from '../../../../mesh/registry/poison-checks.ts'
 import type { ActorWork, HostWork, PoisonCheck } from '../../../../mesh/registry/types.ts'
 import { commandLine } from '../../../api/command-line.ts'
@@ -37,6 +37,8 @@ const GATHER_MS = 2
 const LINGER_MS = 100
 /** Limits the calls that are registered before their actors have started. If this host is lost, all of them are blamed. */
 const MOST_EXPECTED = 100
+/** Work is not always repeated, so only this many of the newest {@link SharedLosses} are kept. */
+const MOST_SHARED = 1000
 const AGAIN_FIRST_MS = 50
 const AGAIN_MOST_MS = 1000
 
@@ -74,6 +76,13 @@ const jitterOf = (name: string): number =>
 /** Reports that the work has ended without crashing its host. `isLost`: its worker has died. Idempotent. */
 export type EndPoisonCheck = (isLost?: boolean) => void
 
+/** The losses of a worker for which a read was not blamed, because other calls ran beside it (suspects.ts). */
+export interface SharedLosses {
+  readonly count: number
+  /** Before the last loss, the read had the worker to itself for all the time that it may. */
+  readonly hasOverstayed: boolean
+}
+
 type PoisonCheckStage = 'trying' | 'tried' | 'lost'
 
 export interface PoisonChecksInit {
@@ -110,6 +119,7 @@ export class PoisonChecks {
   readonly #ending = new Set<Promise<void>>()
   /** When this peer first saw each quarantine, on its own clock, because wall clocks differ. */
   readonly #quarantined = new Map<string, number>()
+  readonly #shared = new Map<string, SharedLosses>()
   /** The blamed work that waits or runs: when the first piece came, and a promise for the end of all pieces. */
   #suspects: { readonly since: number; readonly ended: Promise<void> } | undefined
   /** A registration has timed out, so further unblamed work does not wait for its own. */
@@ -126,6 +136,18 @@ export class PoisonChecks {
   /** How many hosts were lost while this work was registered; nearly always 0. */
   lostWith(entry: ActorEntry, work: () => HostWork): number {
     return this.#blameOf(entry, work).lost
+  }
+
+  sharedLosses(entry: ActorEntry, work: () => HostWork): SharedLosses | undefined {
+    return this.#shared.size === 0 ? undefined : this.#shared.get(itemOf(entry, work()).name)
+  }
+
+  setSharedLosses(entry: ActorEntry, work: HostWork, losses: SharedLosses | undefined): void {
+    const { name } = itemOf(entry, work)
+    this.#shared.delete(name)
+    if (losses !== undefined) this.#shared.set(name, losses)
+    if (this.#shared.size > MOST_SHARED)
+      this.#shared.delete(must(this.#shared.keys().next().value, 'the oldest work'))
   }
 
   /** Whether the work is poison beyond doubt. */
@@ -265,14 +287,21 @@ export class PoisonChecks {
     this.#linger.stop()
   }
 
-  #isQuarantined(entry: ActorEntry, work: HostWork, name: string): boolean {
+  /** Whether {@link begin} would refuse the work at once. */
+  isHeldBack(entry: ActorEntry, work: HostWork): boolean {
     const { lost, lostAt } = this.#blameOf(entry, () => work)
     if (lost < MOST_LOST) return false
+    const { name } = itemOf(entry, work)
     const now = this.#init.clock.now()
     const since = this.#quarantined.get(name) ?? now
     this.#quarantined.set(name, since)
     const passed = Math.max(now - since, this.#init.clock.wall() - lostAt)
-    const waits = isHeldBack(this.#init.mesh, lost, passed)
+    return isHeldBack(this.#init.mesh, lost, passed)
+  }
+
+  /** Like {@link isHeldBack}, for work that begins otherwise, and whose next quarantine is then a new one. */
+  #isQuarantined(entry: ActorEntry, work: HostWork, name: string): boolean {
+    const waits = this.isHeldBack(entry, work)
     if (!waits) this.#quarantined.delete(name)
     return waits
   }

@@ -1,6 +1,7 @@
 // The workers of tests with real processes.
 
 import { writeFileSync } from 'node:fs'
+import { setTimeout } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { PoolWorker } from '../../../index.ts'
@@ -36,6 +37,16 @@ export class Plain extends PoolWorker {
 
 export class Isolated extends Plain {
   static readonly options = { isolation: { worker: import.meta.url } }
+}
+
+/** Sleeps for an input's milliseconds. Then a negative input ends the process. */
+export class Sleeper extends PoolWorker {
+  static readonly options = { isolation: { worker: import.meta.url } }
+
+  async work(ms: number): Promise<number> {
+    await setTimeout(Math.abs(ms))
+    return ms < 0 ? process.exit(1) : ms
+  }
 }
 
 export class IsolatedWriter extends Plain {
