@@ -215,7 +215,10 @@ export class Activator {
   async pause(signal: AbortSignal): Promise<undefined> {
     const { info, services, log, pending } = this.#init
     const { entry, living } = log
-    const { what, cause, isUnfit, wasCancelled, wasInCall, creator, answer } = must(this.#failure, 'the failure')
+    const { what, cause, isUnfit, wasCancelled, wasInCall, creator, answer } = must(
+      this.#failure,
+      'the failure',
+    )
     this.#failure = undefined
     if (wasCancelled) return
     if (services.clock.now() - this.#servedAt >= STEADY_MS) this.#streak = undefined
@@ -244,7 +247,10 @@ export class Activator {
     if (isListed) services.reports.unfit(entry, cause)
     const told = isListed ? undefined : services.reports.status(entry, living, shown)
     if (living?.taskQueue.health.haltedBy) return void (await told)
-    await sleep(services.clock, Math.min(this.#streak.pause.next(), wasInCall ? AFTER_CALL_MOST_MS : START_MOST_MS))
+    await sleep(
+      services.clock,
+      Math.min(this.#streak.pause.next(), wasInCall ? AFTER_CALL_MOST_MS : START_MOST_MS),
+    )
   }
 
   /** Records `health` only if the class has `maxRestarts`. Otherwise a start that always fails would fill the history. */
