@@ -15,6 +15,8 @@ export interface CallOptions {
    * it is running, its `this.context.signal` is aborted, and so are those of the calls that it made. If the
    * method returns within five seconds, its changes are kept. Otherwise the actor goes on without them.
    * A method with checkpoints that has called another actor since its last one is not aborted, and ends at its next.
+   * Without checkpoints, a call with an `idempotencyKey` that has written to another actor is not aborted either, because it
+   * would stay half done. It has five minutes from that write, or from its rerun.
    */
   readonly signal?: AbortSignal
   /**

@@ -146,7 +146,7 @@ export function whileWanted<T>(
  * A caller that has cancelled the call, or set a time-out, does not want it to go on for hours.
  */
 function outlivesCaller({ services }: PendingCalls, call: MethodCall): boolean {
-  if (!call.isEntered || call.frame.isTimed) return false
+  if (!call.isEntered || call.frame.isTimed || call.isGivenUp) return false
   const { frame, checkpoints, resumedBy, replies } = call
   if (services.isGone(frame.id.caller)) return true
   if (checkpoints) return isInsistent(frame) // [checkpointed-call-outlives-caller]

@@ -48,6 +48,8 @@ export class WriteRun implements TrailStore {
   stage: 'running' | 'returned' | 'failed' = 'running'
   readonly #parts: WriteParts
   readonly #call: ResumableCall
+  /** When the `timeoutMs` of the earlier run's caller ends, in wall-clock milliseconds. Undefined if that caller has set none. */
+  readonly #timesOutAt: number | undefined
   /** The task number of the run's writes. 0 until the first is stored. */
   #n: number
   #seed: Seed | undefined
@@ -59,6 +61,7 @@ export class WriteRun implements TrailStore {
     const { frame } = call
     this.#parts = parts
     this.#call = call
+    this.#timesOutAt = entry?.waiter.deadline
     this.#n = entry?.n ?? 0
     this.#seed = entry && seedAtRoot(parts.services.taskQueue, seedOfEntry(entry), this.#idAt(''))
     this.base = log.sequence
@@ -104,11 +107,16 @@ export class WriteRun implements TrailStore {
   timeFrom(since: number): number {
     const call = this.#call
     const awaited = this.#parts.pending.awaited(call)
-    const ms = (awaited?.awaitedUntil ?? call.deadline) - since
-    // The run holds its actor's turn, so only a caller's own `timeoutMs` gives it more than the default. That time-out is void
-    // once a send finishes the call, and waits without a limit [open-write-is-stored].
-    const isTimed = (awaited ?? call).frame.isTimed && ms < NO_LIMIT_MS / 2
-    return isTimed ? ms : Math.min(ms, DEFAULT_TIMEOUT_MS)
+    // The run holds its actor's turn, so only a caller's own `timeoutMs` gives it more than the default.
+    if (awaited === undefined) {
+      // A slow branch is no faster because its caller has died. But `deadline` may be later than any caller has allowed.
+      const leftMs = this.#timesOutAt === undefined ? 0 : this.#timesOutAt - this.clock.wall()
+      const storedMs = leftMs < NO_LIMIT_MS / 2 ? this.clock.now() + leftMs - since : 0
+      return Math.min(call.deadline - since, Math.max(storedMs, DEFAULT_TIMEOUT_MS))
+    }
+    const ms = awaited.awaitedUntil - since
+    // The time-out is void once a send finishes the call, and waits without a limit [open-write-is-stored].
+    return awaited.frame.isTimed && ms < NO_LIMIT_MS / 2 ? ms : Math.min(ms, DEFAULT_TIMEOUT_MS)
   }
 
   charge(trailBytes: number): void {
