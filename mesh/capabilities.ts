@@ -88,6 +88,8 @@ export interface Capability extends TypeEntry {
   readonly methods: readonly string[]
   /** The methods that create the actor if it does not exist. */
   readonly creates: readonly string[]
+  /** The methods that callers may use to write, besides those in `creates`. Left out if there are none. 0.6 drops the field. */
+  readonly otherWrites?: readonly string[]
   /** The methods with `replay: false`, for callers that lack the class. Left out if there are none. 0.6 drops the field. */
   readonly notReplayed?: readonly string[]
   /** The most weight of one actor at this peer, in bytes: of objects, or of typed arrays. 0.6 drops the field. */
@@ -107,6 +109,9 @@ export const capabilityAt = ({ capabilities }: Able, type: string): Capability |
   capabilities && Object.hasOwn(capabilities, type) ? capabilities[type] : undefined
 
 export const versionAt = (peer: Able, type: string): number => capabilityAt(peer, type)?.version ?? 0
+
+export const hasWrite = ({ creates, otherWrites }: Capability, method: string): boolean =>
+  creates.includes(method) || otherWrites?.includes(method) === true
 
 export const hasMethod = (peer: Able, type: string, method: string): boolean =>
   capabilityAt(peer, type)?.methods.includes(method) === true

@@ -151,7 +151,7 @@ export const alarmIsGone = ({ actor, method }: CallFrame): Error =>
 export const mayOnlyRead = ({ chain, actor, method }: CallFrame): Error =>
   new MeshError(
     'BAD_STATE_CHANGE',
-    `${chain.at(-1)} can't call ${actor}.${method} from a read, a hook or an interval, because that method may write, and a crash would repeat the write or leave it half done. If ${method} only reads, give it read: true in options.methods. Otherwise use ref.send in a hook or an interval, and take read: true from a method that writes. During a deployment, a write gets this error too, while only its own release has read: true for ${method}: try again afterwards`,
+    `${chain.at(-1)} can't call ${actor}.${method} from a read, a hook or an interval, because that method may write, and a crash would repeat the write or leave it half done. If ${method} only reads, give it read: true in options.methods. Otherwise use ref.send in a hook or an interval, and take read: true from a method that writes. If only the caller's release has read: true for ${method}, try again after the deployment`,
     { executed: 'no' },
   )
 

@@ -44,7 +44,7 @@ import { withExecuted } from './executed.ts'
 import { type InternalOptions, LETS_GO, ON_COST, STORED_FOR } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
-import { isReplayed, mayWrite, requestOf } from './nested-calls.ts'
+import { ifMissing, isReplayed, mayWrite, requestOf, withWriters } from './nested-calls.ts'
 import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call.ts'
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
@@ -486,13 +486,14 @@ export class CallClient {
   /** Makes a call of a method, a step or a hook. If the run keeps a trail, that may have the answer already (trail.ts). */
   async #callNested(
     scope: CallScope,
-    init: OutgoingCallInit,
+    prepared: OutgoingCallInit,
     isRefused: boolean,
   ): Promise<Pick<ResultAnswer, 'result'>> {
     scope.supervisor?.check('call')
-    const { target, method } = init
     const { calls } = scope
     const trail = calls?.trail
+    const init = trail ? withWriters(prepared, this.#services.mesh.registry) : prepared
+    const { target, method } = init
     let unanswered: UnansweredCall | undefined
     const send = (call: OutgoingCallInit, place?: TrailPlace): Promise<TrailAnswer> =>
       this.#sendNested(scope, call, place, isRefused, unanswered)
@@ -515,8 +516,10 @@ export class CallClient {
       unanswered =
         trail && calls?.asked({ title: request.title, write: isTracked && isInTrail ? call : undefined })
       if (trail === undefined) answer = await send(call)
-      else if (isInTrail) answer = await trail.ask({ ...request, unanswered }, (place) => send(call, place))
-      else answer = await trail.askAnew(() => send({ ...init, sender, readsOnly })) // [unreplayed-call-is-new]
+      else if (isInTrail) {
+        const missing = isTracked ? ifMissing(init, this.#services.mesh.registry) : undefined
+        answer = await trail.ask({ ...request, unanswered, ifMissing: missing }, (place) => send(call, place))
+      } else answer = await trail.askAnew(() => send({ ...init, sender, readsOnly })) // [unreplayed-call-is-new]
       if (unanswered) calls?.answered(unanswered)
     }
     // The send that stands for the call may still succeed [open-write-is-stored].

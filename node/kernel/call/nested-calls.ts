@@ -4,12 +4,15 @@
 // - [last-run-cleans-up] After an abort, a run may make calls only if no retry follows, which would go on from their first
 //   results. It may then call further methods of the actors that it has written to. So `finally` frees a lock, while a loop
 //   stops, and no work begins at other actors.
+// - [write-anywhere-is-a-write] During a deployment, a method may be a read in one release and a write in the other. A run with a
+//   trail then calls it as a write, which either host accepts. A read answers such a call with `isUnchanged`.
 
 import { isOldPath } from '../../../checkpoint/old-formats/old-work.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { capabilityAt } from '../../../mesh/capabilities.ts'
+import { capabilityAt, hasWrite } from '../../../mesh/capabilities.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
+import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { FIRST_VERSION } from '../../../mesh/versions.ts'
 import { CodedError } from '../../api/errors.ts'
@@ -30,6 +33,7 @@ import {
   type TrailRequest,
   type TrailStore,
 } from './trail.ts'
+import type { IfMissing } from './trail-departures.ts'
 import { NO_PART, TrailParts } from './trail-parts.ts'
 import type { Standstill } from './trail-standstill.ts'
 import { handOver, type OpenWrites, type UnansweredCall } from './unanswered.ts'
@@ -69,20 +73,42 @@ export interface NestedCall
 }
 
 /** False for a read, and for the mesh's own bookkeeping, such as a rate limit. A method that this peer does not know may write. */
-export const mayWrite = ({ info, type }: Target, method: string): boolean =>
-  info?.readOnly.has(method) !== true && !isBookkeeping(type)
+export const mayWrite = ({ info, type, writers }: Target, method: string): boolean =>
+  (info?.readOnly.has(method) !== true || writers !== undefined) && !isBookkeeping(type)
+
+/** Adds the `writers` to the target of a read, if there are any [write-anywhere-is-a-write]. */
+export function withWriters<Call extends NestedCall>(call: Call, registry: RegistryState | undefined): Call {
+  const { target, method } = call
+  if (registry === undefined || !target.info?.readOnly.has(method)) return call
+  const classes = liveHostsOf(registry, target.type).flatMap((host) => capabilityAt(host, target.type) ?? [])
+  const writers = classes.filter((each) => hasWrite(each, method))
+  return writers.length === 0 ? call : { ...call, target: { ...target, writers } }
+}
 
 /**
  * Whether a caller's trail has the calls of the method, which is so unless it has `replay: false`. A peer without the class asks the
  * `registry`, and goes by any host that declares a new call harmless.
  */
 export function isReplayed(
-  { info, type }: Target,
+  { info, type, writers }: Target,
   method: string,
   registry: RegistryState | undefined,
 ): boolean {
+  if (writers?.some(({ notReplayed }) => !notReplayed?.includes(method))) return true
   if (info?.allMethods.has(method)) return !info.notReplayed.has(method)
   return !registry?.peers.values().some((peer) => capabilityAt(peer, type)?.notReplayed?.includes(method))
+}
+
+/** [creation-awaits-refusals]. A peer without the class asks the `registry`. */
+export function ifMissing(
+  { target, method, mustExist }: NestedCall,
+  registry: RegistryState | undefined,
+): IfMissing {
+  const { info, type } = target
+  const creates = info?.allMethods.has(method)
+    ? info.creates.has(method)
+    : registry?.peers.values().some((peer) => capabilityAt(peer, type)?.creates.includes(method))
+  return creates && !mustExist ? 'creates' : 'needs'
 }
 
 /** A call with a key is known by that key, whatever its arguments are in a rerun. */

@@ -11,7 +11,7 @@ import {
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
 import type { SendEntry } from '../../../checkpoint/records/task-queue.ts'
-import { versionAt } from '../../../mesh/capabilities.ts'
+import { type Capability, versionAt } from '../../../mesh/capabilities.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
@@ -40,6 +40,8 @@ export interface Target extends VersionedReferent {
    * signal nor the deadline of the method that happens to make them, and that method cannot undo them [node-is-never-undone].
    */
   readonly isOfNode?: true
+  /** For one call of a method that `info` has as a read: the classes of other hosts in which it writes [write-anywhere-is-a-write]. */
+  readonly writers?: readonly Capability[]
 }
 
 /** Each argument takes a place on the stack, which has about 120,000. */

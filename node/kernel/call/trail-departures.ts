@@ -3,6 +3,8 @@
 //     a read     waits until the write before it has left
 //     a write    waits for that too, for the answers of the reads before it, and then for its record [trail-before-write]
 //
+// - [creation-awaits-refusals] A write that may create its actor also waits for the answers of earlier writes to that actor which
+//   may not. A missing actor has no record in which it could store their NOT_FOUND, so a rerun would make them after the creation.
 // - [waits-only-for-earlier] A request waits only for requests with an earlier place. So the first request that has not left can
 //   always go on, and the parallel calls of a run never wait for each other in a circle.
 
@@ -33,6 +35,9 @@ interface OpenRead {
   readonly answered: Promise<unknown>
 }
 
+/** `creates`: the write creates its actor if that is missing. `needs`: the write is refused then. */
+export type IfMissing = 'creates' | 'needs'
+
 export class Departures {
   readonly #run: WaitingRun
   readonly #lines: NewLines
@@ -47,6 +52,8 @@ export class Departures {
   #openReads: Set<OpenRead> | undefined
   /** The former `#openReads` that are not empty yet. */
   #awaitedReads: Set<ReadonlySet<OpenRead>> | undefined
+  /** By actor, the writes without an answer that need the actor to exist. Made on demand. */
+  #refusable: Map<ActorKey, Set<OpenRead>> | undefined
 
   /** `main`: for a part (trail-parts.ts), the departures of the code around the part. */
   constructor(run: WaitingRun, lines: NewLines, main: Departures | undefined, refuseIf: RefuseIf) {
@@ -69,6 +76,14 @@ export class Departures {
     void read.answered.then(() => reads.delete(read))
   }
 
+  /** Notes a write that a missing actor would refuse [creation-awaits-refusals]. */
+  addRefusable(write: OpenRead & { readonly actor: ActorKey }): void {
+    this.#refusable ??= new Map()
+    const writes = this.#refusable.get(write.actor) ?? new Set()
+    this.#refusable.set(write.actor, writes.add(write))
+    void write.answered.then(() => writes.delete(write))
+  }
+
   /** Call it when an error is added to the lines. */
   noteError(): void {
     this.#errors++
@@ -79,11 +94,14 @@ export class Departures {
    * all requests so far. One without an `actor` goes through the node, and forbids the rerun anyway.
    * The save waits for a microtask, so that the writes of a `Promise.all` share one record.
    */
-  beforeWrite(actor: ActorKey | undefined, place?: number): Promise<void> {
+  beforeWrite(actor: ActorKey | undefined, place?: number, ifMissing?: IfMissing): Promise<void> {
     if (place !== undefined) this.#enter(place)
-    const needed = this.#readsBefore(actor, place ?? this.#nextPlace).then(() => this.#lines.count)
+    const reads = this.#readsBefore(actor, place ?? this.#nextPlace)
+    const refusals =
+      actor && ifMissing === 'creates' ? this.#takeRefusable(actor, place ?? this.#nextPlace) : undefined
+    const needed = (refusals ? Promise.all([reads, ...refusals]) : reads).then(() => this.#lines.count)
     const errors = this.#errors
-    const ofMain = this.#main?.beforeWrite(actor)
+    const ofMain = this.#main?.beforeWrite(actor, undefined, ifMissing)
     const isFirst = this.#lastWrite === undefined && ofMain === undefined
     const ready = isFirst ? needed : Promise.all([needed, this.#lastWrite, ofMain]).then(([count]) => count)
     const save = (count: number): Promise<void> | undefined => {
@@ -129,6 +147,14 @@ export class Departures {
     for (const slow of before)
       for (const read of slow)
         if (actor !== undefined && read.actor === actor) await this.#answerOf(read, place)
+  }
+
+  /** The answers for which the write at `place` has to wait [creation-awaits-refusals]. Later writes wait for that write. */
+  #takeRefusable(actor: ActorKey, place: number): readonly Promise<unknown>[] | undefined {
+    const writes = this.#refusable?.get(actor)
+    if (!writes?.size) return undefined
+    this.#refusable?.delete(actor)
+    return [...writes].map((write) => this.#answerOf(write, place))
   }
 
   /** The answer of `read`, for the write at `place` to wait for. */

@@ -51,7 +51,7 @@ import type { MeshError } from '../../api/errors.ts'
 import { sleep } from '../../ports/timing.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import type { CallIdentity } from './call-numbers.ts'
-import { Departures } from './trail-departures.ts'
+import { Departures, type IfMissing } from './trail-departures.ts'
 import { cannotRunAgain, couldNotRunAgain, type Overflow, rerunDiffers, standsStill } from './trail-errors.ts'
 import { type LineStore, NewLines } from './trail-lines.ts'
 import { Standstill, type TimedRun } from './trail-standstill.ts'
@@ -93,6 +93,8 @@ export interface TrailRequest {
   /** The result of {@link fingerprint}. */
   readonly args: Uint8Array
   readonly kind: RequestKind
+  /** Set for a write. */
+  readonly ifMissing?: IfMissing | undefined
   readonly version?: number | undefined
   /** Gets the place of a request that has to be made, at once, and not only when the request may leave. */
   readonly unanswered?: { place?: number } | undefined
@@ -546,11 +548,13 @@ export class Trail {
       hasEffect: isRepeat && EFFECT_WITHOUT_ANSWER[request.kind],
     })
     if (!isRead) this.#openWrites++
-    const turn = isRead ? this.#departures.lastWrite : this.#departures.beforeWrite(request.actor, place)
+    const { actor, ifMissing } = request
+    const turn = isRead ? this.#departures.lastWrite : this.#departures.beforeWrite(actor, place, ifMissing)
     const answered = (turn?.then(perform, notSent) ?? perform()).then((answer) =>
       this.#hear(request, place, answer, mark),
     )
-    if (isRead && !request.isOutside) this.#departures.addRead({ place, actor: request.actor, answered })
+    if (isRead && !request.isOutside) this.#departures.addRead({ place, actor, answered })
+    if (actor && ifMissing === 'needs') this.#departures.addRefusable({ place, actor, answered })
   }
 }
 

@@ -138,6 +138,11 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
 export const takesConnections = ({ hooks }: TypeInfo): boolean =>
   CONNECTION_HOOKS.some((hook) => hooks.has(hook))
 
+function otherWritesOf({ methods, readOnly, creates }: TypeInfo): Pick<Capability, 'otherWrites'> {
+  const otherWrites = [...methods.difference(readOnly).difference(creates)]
+  return otherWrites.length === 0 ? {} : { otherWrites }
+}
+
 /** What other peers learn of the class. */
 export const capabilityOf = (info: TypeInfo): Capability => ({
   version: info.version,
@@ -145,6 +150,7 @@ export const capabilityOf = (info: TypeInfo): Capability => ({
   ...(takesConnections(info) && { takesConnections: true }),
   methods: [...info.allMethods],
   creates: [...info.creates],
+  ...otherWritesOf(info),
   ...(info.notReplayed.size > 0 && { notReplayed: [...info.notReplayed] }),
   layout: info.layout,
   ...(info.keySeparator !== undefined && { keySeparator: info.keySeparator }),

@@ -201,6 +201,7 @@ export const commands: Variants<Command, 'kind'> = {
             version: count,
             methods: types,
             creates: types,
+            otherWrites: optional(types),
             notReplayed: optional(types),
             bound: optional(tuple<readonly [number, number]>(count, count)),
             indexes: optional(labels),

@@ -4,6 +4,9 @@
 // - [cache-unwritten-answers] An error, or a result without a change, is remembered until the caller has it. So a duplicate
 //   of the call cannot run after its caller had an answer. Only a passivated actor has these answers in a record. At a new
 //   owner the call may run again, on a state that it did not change.
+// - [earlier-answers-go-first] An app calls `remove('tea')`, which finds nothing, and at once `add('tea')`. If only `add` had a record,
+//   a crash would let the retry of `remove` run after it. So a write's first record follows one for each earlier write of its
+//   caller that has none, and whose answer the caller may lack. Large answers are left out: they would flood the log.
 // - [nested-write-leaves-record] The answer of a nested write is always recorded. Its caller may have gone on from that answer,
 //   while a former host of the caller still sends the call.
 
@@ -12,7 +15,7 @@ import { type CallId, CallTable, LARGE_PAYLOAD_BYTES } from '../../../../checkpo
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import { isErased } from '../../../../checkpoint/records/erased.ts'
 import { kept } from '../../../../checkpoint/records/kept.ts'
-import type { CallerId } from '../../../../mesh/ids.ts'
+import { type CallerId, isBoot } from '../../../../mesh/ids.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { type Answer, attemptOf, type CallFrame, errorAnswer, type Reply } from '../../messages/frames.ts'
 import type { ActorParts } from '../calls/live-actor-init.ts'
@@ -27,6 +30,8 @@ export class AnsweredCalls {
   readonly #isGone: (caller: CallerId) => boolean
   readonly #gate: OutputGate
   #sweepAt = MIN_CALLERS_TO_SWEEP
+  /** By caller, the methods of the writes for [earlier-answers-go-first], by their numbers. Made on demand. */
+  #awaitingRecord: Map<CallerId, Map<number, string>> | undefined
 
   constructor({ log, services }: ActorParts, gate: OutputGate) {
     this.#log = log
@@ -77,6 +82,43 @@ export class AnsweredCalls {
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)
     this.#sweepAt = Math.max(MIN_CALLERS_TO_SWEEP, 2 * unrecorded.callers)
+  }
+
+  /** Notes a write that has left no record, after {@link addUnrecorded} [earlier-answers-go-first]. */
+  noteUnrecordedWrite(frame: CallFrame, answer: Answer): void {
+    const { id, method, lowWaterMarks } = frame
+    if (id.path !== '' || !isBoot(id.caller) || payloadOf(answer) >= LARGE_PAYLOAD_BYTES) return
+    if (this.#gate.relaxed(frame) !== undefined) return // The answer leaves at once, long before any later record.
+    this.#awaitingRecord ??= new Map()
+    const callers = this.#awaitingRecord
+    if (!callers.has(id.caller))
+      for (const caller of callers.keys()) if (this.#isGone(caller)) callers.delete(caller)
+    const writes = callers.get(id.caller) ?? new Map<number, string>()
+    for (const n of writes.keys()) {
+      if (n >= lowWaterMarks.own) break
+      writes.delete(n)
+    }
+    callers.set(id.caller, writes.set(id.n, method))
+  }
+
+  /** Call it in the turn of a write, before anything of that write is recorded [earlier-answers-go-first]. */
+  recordEarlier(frame: CallFrame): void {
+    const { caller } = frame.id
+    const writes = this.#awaitingRecord?.get(caller)
+    if (writes === undefined) return
+    this.#awaitingRecord?.delete(caller)
+    for (const [n, method] of writes) {
+      const id = { caller, n, path: '' }
+      const known = this.#log.unrecorded?.lookup(id)
+      if (known?.kind !== 'settled') continue // The caller has confirmed the answer.
+      const answer = answerIn(known.result, frame)
+      const isResult = answer.kind === 'result'
+      const settled = isResult
+        ? { ...id, result: answer.result }
+        : { ...errorIdOf({ id }), result: known.result }
+      const label = isResult ? method : `#threw ${method}`
+      this.#log.commit(undefined, { ...settled, lowWaterMarks: { own: 0, all: 0 } }, [], false, label)
+    }
   }
 }
 

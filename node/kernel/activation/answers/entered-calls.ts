@@ -67,6 +67,8 @@ interface EnteredCallsDelegate {
   inTurn(work: () => void): void
   /** Call this only in a turn, because sends must be recorded in the order of their numbers. */
   commit(changes: Changes, label: string): void
+  /** See `AnsweredCalls.recordEarlier`. */
+  recordEarlier(frame: CallFrame): void
 }
 
 /** The call's ID in the task queue. The seed is used because the retry of an alarm or a dead letter has another call ID. */
@@ -132,7 +134,7 @@ export class EnteredCalls {
     this.#delegate.commit(changes, `#resumed ${call.frame.method}`)
   }
 
-  /** The change that enters `call` with `fields`, or updates its entry. */
+  /** The change that enters `call` with `fields`, or updates its entry. It has to be recorded at once. */
   store(call: ResumableCall, fields: CallUpdate): TaskQueueChange {
     const { frame } = call
     const { key, ofStep, method, args } = frame
@@ -140,6 +142,7 @@ export class EnteredCalls {
     const waiter = this.#waiterOf(call)
     const until = this.#until(key)
     if (known !== undefined) return ['updated', known.id, { ...fields, waiter, until }]
+    this.#delegate.recordEarlier(frame)
     const by = frame.id.path === '' ? undefined : frame.id
     const entry = { id: entryIdOf(frame), n: 0, waiter, by, key, ofStep, seed: seedOf(frame), method, args }
     const { workVersion: version } = this.#init.info

@@ -24,6 +24,10 @@ import type { OutputGate } from './output-gate.ts'
 export const isRead = ({ info }: ActorParts, call: MethodCall): boolean =>
   sourceOf(call).mayRead && info.readOnly.has(call.frame.method)
 
+/** A caller that has taken the read for a write must not count it as a change [write-anywhere-is-a-write]. */
+export const answerOfRead = ({ id }: CallFrame, result: Uint8Array): Extract<Answer, { kind: 'result' }> =>
+  id.path === '' ? { kind: 'result', result } : { kind: 'result', result, isUnchanged: true }
+
 /** The row of the call. */
 export function kindOfCall(parts: ActorParts, call: MethodCall): CallKind {
   const kind = kindOf(call.frame, isRead(parts, call))

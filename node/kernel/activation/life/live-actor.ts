@@ -168,6 +168,7 @@ export class LiveActor {
       resume: (frame, reply, alarm) => this.#resume(frame, reply, alarm),
       inTurn: (work) => this.#inTurn(work),
       commit: (changes, label) => this.#execution.recordOwn(undefined, changes, label),
+      recordEarlier: (frame) => this.#parts.answeredCalls.recordEarlier(frame),
     })
     return this.#knownEntered
   }

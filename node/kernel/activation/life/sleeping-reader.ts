@@ -41,7 +41,7 @@ import type { TypeInfo } from '../../type/type-info.ts'
 import { rememberedAnswer, storedError } from '../answers/answered-calls.ts'
 import { answerOfKey } from '../answers/keyed-calls.ts'
 import { emittingBehind } from '../answers/output-gate.ts'
-import { callsOfRead } from '../answers/repeats.ts'
+import { answerOfRead, callsOfRead } from '../answers/repeats.ts'
 import type { IncomingCall, PendingCall } from '../calls/call.ts'
 import { attach } from '../calls/leases.ts'
 import { MOVING, PendingCalls } from '../calls/pending-calls.ts'
@@ -249,9 +249,9 @@ export class SleepingReader {
     if (outcome.hasCalledOut || outcome.result.length >= LARGE_PAYLOAD_BYTES) return this.#wake()
     call.hasReturned = true
     await confirm() // [durable-before-output]: this peer may have been replaced without knowing it
-    const [{ result }, costMs] = [outcome, Math.floor(call.costMs)]
-    if (pending.owner === this)
-      pending.answer(call, costMs > 0 ? { kind: 'result', result, costMs } : { kind: 'result', result })
+    const answer = answerOfRead(call.frame, outcome.result)
+    const costMs = Math.floor(call.costMs)
+    if (pending.owner === this) pending.answer(call, costMs > 0 ? { ...answer, costMs } : answer)
   }
 
   /** Whether the call is known to have no stored answer, and is blamed for no crash. */

@@ -232,8 +232,12 @@ export class Endings {
   answerUnrecorded(call: MethodCall, answer: Answer, base: number, gate: AnswerGate): void {
     invariant(base <= this.#init.log.sequence, 'an answer depends only on records that the log has')
     // A caller that has not heard the answer of a resumed call has to reach the log, to withdraw the dead letter or go on.
-    if (sourceOf(call).hasCaller && !isResumedAlone(call))
-      this.#init.answeredCalls.addUnrecorded(call.frame, base, answer)
+    if (sourceOf(call).hasCaller && !isResumedAlone(call)) {
+      const { answeredCalls } = this.#init
+      answeredCalls.addUnrecorded(call.frame, base, answer)
+      if (call.stage !== 'recorded' && !isRead(this.#init, call))
+        answeredCalls.noteUnrecordedWrite(call.frame, answer)
+    }
     this.answer(call, answer, gate, answer.kind === 'result' ? answer.result : undefined)
   }
 

@@ -45,7 +45,7 @@ import { argumentsFor, needsConversion } from '../../type/stored-work.ts'
 import { rememberedBytes } from '../answers/answered-calls.ts'
 import { trailIsGone } from '../answers/entered-calls.ts'
 import { once } from '../answers/output-gate.ts'
-import { isRead, kindOfCall } from '../answers/repeats.ts'
+import { answerOfRead, isRead, kindOfCall } from '../answers/repeats.ts'
 import {
   type CompanionRun,
   type HeldLock,
@@ -222,7 +222,7 @@ export class Execution {
     const { log, gate, isOver } = this.#init
     if (isOver()) return
     if ('result' in outcome && isRead(this.#init, call))
-      this.#endings.answer(call, { kind: 'result', result: outcome.result }, gate.whenConfirmed())
+      this.#endings.answer(call, answerOfRead(call.frame, outcome.result), gate.whenConfirmed())
     else this.#hasWritten(call, log.sequence, outcome, changes, part && this.#labelOfPrimary(call, part))
   }
 
@@ -347,7 +347,7 @@ export class Execution {
     const { result, hasCalledOut } = outcome
     this.#endings.answer(
       call,
-      { kind: 'result', result },
+      answerOfRead(call.frame, result),
       hasCalledOut ? gate.whenConfirmed(base) : unchanged,
     )
   }
@@ -373,6 +373,7 @@ export class Execution {
     if (this.#refusesForDisk(call, entry !== undefined || call.alarm !== undefined)) return undefined
     // If an earlier release, in which the method was no transaction, has left the call half done, finish it as an ordinary write.
     if (entry === undefined && info.transactions.has(call.frame.method)) {
+      this.#init.answeredCalls.recordEarlier(call.frame) // Now, because a commit counts on the numbers of its records.
       call.fullDisk = undefined // Each participant checks its own change against the full disk when it votes.
       return transact(call)
     }
@@ -435,7 +436,10 @@ export class Execution {
       return
     }
     const { result, patches, hasCalledOut } = outcome
-    if (patches !== undefined || tasks.length > 0) return this.#endings.commit(call, outcome, tasks, label)
+    if (patches !== undefined || tasks.length > 0) {
+      this.#init.answeredCalls.recordEarlier(call.frame)
+      return this.#endings.commit(call, outcome, tasks, label)
+    }
     const isNew = log.absence === 'provisional'
     if (isNew || call.isEntered || ruleFor(kindOfCall(this.#init, call), 'returned').record === 'result') {
       const isUnchanged = call.frame.id.path !== '' && isRepeatable(call, log)

@@ -43,7 +43,7 @@ export function kindOf({ id, key, ofStep, chain, leftMs }: CallFrame, isRead: bo
 }
 
 /** The ID under which the call table stores the error of this attempt. */
-export function errorIdOf(frame: CallFrame): CallId {
+export function errorIdOf(frame: Pick<CallFrame, 'id' | 'failures'>): CallId {
   const id = attemptOf(frame)
   return { ...id, path: `${id.path}!` }
 }

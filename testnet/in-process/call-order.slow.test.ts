@@ -1,0 +1,72 @@
+// Two calls of one caller, of which the first leaves no record of its own. No crash may let it take effect after the second.
+
+import { expect, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
+import { everyCrash } from './index.ts'
+
+const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
+  call.catch((error: { code: string }) => {
+    if (error.code === 'MESH_UNAVAILABLE') throw error
+    return error.code
+  })
+
+class Account extends Actor {
+  static readonly options: ActorOptions = {
+    methods: { open: { creates: true }, balance: { read: true }, depositAtomically: { transaction: true } },
+  }
+  override state = { balance: 0 }
+  open(balance: number) {
+    this.state.balance = balance
+    return balance
+  }
+  deposit(amount: number) {
+    return this.open(this.state.balance + amount)
+  }
+  depositAtomically(amount: number) {
+    return this.deposit(amount)
+  }
+  async depositAndTell(amount: number) {
+    await this.context.actor(Account, 'bank').open(amount)
+    return this.deposit(amount)
+  }
+  empty() {
+    return this.open(0)
+  }
+  withdraw(amount: number) {
+    if (amount > this.state.balance) throw new Error('no funds')
+    return this.deposit(-amount)
+  }
+  balance() {
+    return this.state.balance
+  }
+}
+
+class Clerk extends Actor {
+  work() {
+    const account = this.context.actor(Account, 'ada')
+    return Promise.all([outcomeOf(account.deposit(1)), account.open(100)])
+  }
+}
+
+const actors = { Account, Clerk }
+
+test('[creation-awaits-refusals]: a rerun does not make a refused write after the creation', async () => {
+  await everyCrash({ actors }, async (mesh) => {
+    expect(await mesh.actor(Clerk, 'one').work()).toEqual(['NOT_FOUND', 100])
+  })
+})
+
+test.for(['deposit', 'depositAtomically', 'depositAndTell'] as const)(
+  '[earlier-answers-go-first]: writes that have thrown or changed nothing stay before %s',
+  async (method) => {
+    await everyCrash({ actors }, async (mesh) => {
+      const account = mesh.actor(Account, 'ada')
+      await account.open(0)
+      const outcomes = await Promise.all(
+        [account.withdraw(5), account.empty(), account[method](9)].map(outcomeOf),
+      )
+      expect([...outcomes, await account.balance()]).toEqual(['ACTOR_ERROR', 0, 9, 9])
+    })
+  },
+)
