@@ -30,7 +30,7 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
 
   mesh export Account/ada > ada.jsonl
 
-Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing. Under relaxed durability, they are what a crash at that moment would leave. Alarms, sends, workflows and half-done calls are left behind, and counted on standard error: "mesh backup" takes those too. The tags are:
+Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing. Alarms, sends, workflows and half-done calls are left behind, and counted on standard error: "mesh backup" takes those too. The tags are:
 
   {"$date": "2030-01-31T00:00:00.000Z"}      a Date
   {"$bigint": "12"}                          a BigInt

@@ -72,6 +72,39 @@ test.each([61, 62, 63, 64])(
   },
 )
 
+class ManualLedger extends Ledger {
+  static override readonly options = { ...Ledger.options, durability: 'manual' as const }
+}
+Object.defineProperty(ManualLedger, 'name', { value: 'Ledger' })
+
+test('[nothing-deferred-before-stamp]: a backup has no call without the relaxed ones that were answered before it', async () => {
+  const at = await meshOf(4, { seed: 65, types: [ManualLedger, WideLedger] })
+  const [zero, one, two, three] = at.ids
+  await at.place('a', one!, 'a')
+  await at.place('b', two!, 'b')
+  hinder(at, three!, two!, 'flush', () => 300) // The host of `a` has flushed long before the host of `b`.
+  let isOver = false
+  const client = async (): Promise<void> => {
+    for (let n = 0; !isOver; n++) for (const name of ['a', 'b']) await at.send(zero!, name, 'add', [`${n}`])
+  }
+  const calling = client()
+  const backup = await at.mesh.await(backUp(at, three!))
+  isOver = true
+  await at.mesh.await(calling)
+  const inB = tokensIn(at, backup, 'b').slice(1)
+  expect(inB.length).toBeGreaterThan(2)
+  expect(tokensIn(at, backup, 'a').slice(1, inB.length + 1)).toEqual(inB)
+
+  const { host } = at.runtimes.get(one!)!
+  expect(host.mustSync('Ledger')).toBe(false)
+  let requests = 0
+  hinder(at, three!, one!, 'flush', () => (requests++ === 0 ? 0 : 'lost'))
+  await at.mesh.await(backUp(at, three!))
+  expect([host.mustSync('Ledger'), requests]).toEqual([true, 2])
+  await at.mesh.clock.run(10_000)
+  expect(host.mustSync('Ledger')).toBe(false)
+})
+
 /** Writes in one ledger after the other until it is stopped. */
 class Ledger2 extends Ledger {
   async pairs(count: number): Promise<void> {

@@ -6,6 +6,8 @@ import type { CallFrame } from '../messages/frames.ts'
 export interface HostModule {
   /** With a reason, the write goes back to its caller, who tries again. */
   whyWriteWaits?(frame: CallFrame): string | undefined
+  /** While true, calls of the type are answered only when they are durable, whatever their class says. */
+  mustSync?(type: string): boolean
   /** The module wakes no actor before this time of the wall clock. A test mesh moves its clock no further. */
   readonly wakesAt?: number
   /** The host has followed a change of the registry, and has dropped the actors of the shards that it has lost. */

@@ -179,6 +179,11 @@ export class Host {
     return this.#durableUpTo('deferred', type)
   }
 
+  /** See {@link HostModule.mustSync}. */
+  mustSync(type: string): boolean {
+    return this.#modules.some((module) => module.mustSync?.(type))
+  }
+
   async #durableUpTo(last: 'sequence' | 'deferred', type: string | undefined): Promise<void> {
     const writes: Promise<unknown>[] = []
     for (const { info, log } of this.#activations.values())

@@ -137,6 +137,7 @@ export function makeHosting(init: HostingInit): Hosting {
       isGone: (caller) => isOver(mesh.registry, caller),
       isMissing: (caller) =>
         isBoot(caller) && !isOver(mesh.registry, caller) && !bootsOn(live(mesh)).includes(caller),
+      mustSync: (type) => host.mustSync(type),
       turns,
       drains: new Map(),
       backlog: new Backlog(clock, turns, init.limits),

@@ -9,6 +9,7 @@ import type { Kernel } from '../../kernel/kernel.ts'
 import type { Module } from '../../kernel/module.ts'
 import { type ArchiveInit, Archiver } from './archive/archiver.ts'
 import { Backups } from './backup/backup.ts'
+import { Flushes } from './backup/present.ts'
 import { WriteHolds } from './backup/write-holds.ts'
 import { HistoryReader, type RecordedState } from './history/history-reader.ts'
 import { type ArchivedJournals, JournalCopies } from './history/journal-copies.ts'
@@ -29,6 +30,7 @@ export class Past implements Module {
   readonly provides = { history: this.#historyOf.bind(this) }
   readonly #kernel: Kernel
   readonly #holds: WriteHolds
+  readonly #flushes: Flushes
 
   constructor(kernel: Kernel, { archive, archivedJournals = () => this.archiver.journals() }: PastOptions) {
     const { mesh, store, clock, reader, hosting } = kernel.parts
@@ -42,6 +44,7 @@ export class Past implements Module {
     this.#kernel = kernel
     this.parts = { ...kernel.parts, pastLogs, journalCopies, history }
     this.#holds = new WriteHolds(this.parts)
+    this.#flushes = new Flushes(this.parts)
     this.archiver = new Archiver(this.parts, archive)
     this.backups = new Backups({
       ...this.parts,
@@ -75,7 +78,7 @@ export class Past implements Module {
   }
 
   host(): HostModule {
-    return { whyWriteWaits: this.#holds.whyWriteWaits }
+    return { whyWriteWaits: this.#holds.whyWriteWaits, mustSync: this.#flushes.mustSync }
   }
 
   registryChanged(): void {

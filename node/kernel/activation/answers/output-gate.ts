@@ -117,10 +117,11 @@ export class OutputGate {
 
   /** The relaxed policy that applies to the call. Undefined if the call's record must be acknowledged before the answer. */
   relaxed({ id, method, durability }: CallFrame): RelaxedLimits | undefined {
-    const { log, info } = this.#init
+    const { log, info, services } = this.#init
     if (info.transactions.has(method) || method === COMMIT) return undefined
     if (durability !== undefined || isSend(id) || log.durable < this.#begun) return undefined
-    return info.relaxed(method)
+    const relaxed = info.relaxed(method)
+    return relaxed && !services.mustSync(info.name) ? relaxed : undefined
   }
 
   /** {@link confirmed} as a gate, for an answer that has no record of its own. */

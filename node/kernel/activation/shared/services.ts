@@ -57,6 +57,8 @@ export interface HostServices {
   readonly isGone: (caller: CallerId) => boolean
   /** Whether the caller is a process that this peer does not see running, although the registry still lists it as live. */
   readonly isMissing: (caller: CallerId) => boolean
+  /** Whether a module has suspended the relaxed durability of the type. */
+  readonly mustSync: (type: string) => boolean
   readonly taskQueue: TaskQueueServices
   readonly guardsOf: (info: TypeInfo) => readonly ChangeGuard[]
   readonly ranges: RangeValidator | undefined

@@ -25,7 +25,7 @@ import type { PastParts } from '../parts.ts'
 import { BackupFilter } from './backup-filter.ts'
 import type { PastActors } from './past-actors.ts'
 import { PastSources } from './past-sources.ts'
-import { patiently, presentMoment, serveFlushes } from './present.ts'
+import { patiently, presentMoment } from './present.ts'
 import { type RestoringParts, restoreActors } from './restore-actors.ts'
 
 /** A lost head is replaced within this time. */
@@ -36,7 +36,6 @@ export class Backups {
 
   constructor(init: RestoringParts) {
     this.#init = init
-    serveFlushes(init)
     serveJournalLeases(init)
   }
 
