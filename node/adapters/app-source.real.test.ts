@@ -135,3 +135,35 @@ test('a tsconfig.json without its base is refused with advice', async () => {
   const { load } = app('', '1', { 'tsconfig.json': '{ "extends": "./base.json" }' })
   expect((await load()).error).toMatch(/base\.json.*install or generate what it extends/)
 })
+
+test('a link that gets another target is an edit, and the next load follows it', async () => {
+  const entry = (name: string) => `import { Actor } from 'actor-mesh'
+    import { file } from './file.ts'
+    import { folder } from './folder/index.ts'
+    export class Probe extends Actor { static see() { return ['${name}', file, folder].join() } }`
+  const { folder, run } = project({
+    'one.ts': entry('one'),
+    'two.ts': entry('two'),
+    'a.ts': "export const file = 'a'",
+    'b.ts': "export const file = 'b'",
+    'x/index.ts': "export const folder = 'x'",
+    'y/index.ts': "export const folder = 'y'",
+    'main.mjs': `import { rmSync, symlinkSync } from 'node:fs'
+      import { resolve } from 'node:path'
+      import { AppSource } from '${import.meta.resolve('./app-source.ts')}'
+      const source = new AppSource(resolve('mesh.ts'))
+      const seen = []
+      const replace = (app) => seen.push(app.actors.Probe.see())
+      replace(await source.load())
+      const look = source.follow({ replace, node: { closed: new Promise(() => {}) } }, { ...console, info() {} })
+      for (const [link, target] of [['file.ts', 'b.ts'], ['folder', 'y'], ['mesh.ts', 'two.ts']]) {
+        rmSync(link)
+        symlinkSync(target, link)
+        await look()
+      }
+      console.log(seen.join(' '))`,
+  })
+  for (const [link, target] of Object.entries({ 'mesh.ts': 'one.ts', 'file.ts': 'a.ts', folder: 'x' }))
+    symlinkSync(target, join(folder, link))
+  expect(await run(['main.mjs']).prints(/.+\n/)).toBe('one,a,x one,b,x one,b,y two,b,y\n')
+})

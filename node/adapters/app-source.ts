@@ -1,6 +1,6 @@
 // The module of an app with the files that it imports, and what happens when one of them is saved.
 
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, realpathSync, statSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -41,7 +41,8 @@ export class AppSource {
     const stamps = new Map([[this.#file, stampOf(this.#file)]])
     this.#stamps = stamps
     if (!existsSync(this.#file)) throw new MeshError('BAD_INPUT', `there is no file ${this.#file}`)
-    const app = await importApp(`${pathToFileURL(this.#file)}?v=${++loads}`, 'index', (file) => {
+    const url = `${pathToFileURL(realpathSync(this.#file))}?v=${++loads}` // Node.js remembers a link's first target.
+    const app = await importApp(url, 'index', (file) => {
       if (!stamps.has(file)) stamps.set(file, stampOf(file))
     })
     // Some editors empty a file before they write it.
@@ -92,7 +93,7 @@ export class AppSource {
 function stampOf(file: string): string {
   try {
     const { mtimeMs, size } = statSync(file)
-    return `${mtimeMs} ${size}`
+    return `${mtimeMs} ${size} ${realpathSync.native(file)}`
   } catch {
     return 'missing'
   }

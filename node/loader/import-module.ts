@@ -99,10 +99,12 @@ const importAt = (url: string, onFile?: (path: string) => void): AppImport =>
 class AppImport {
   readonly #code: KnownCode
   readonly #project: Project
+  readonly #onFile: ((path: string) => void) | undefined
   /** The first error with which this worker has refused a changed file. */
   refusal: unknown
 
   constructor(url: string, onFile?: (path: string) => void) {
+    this.#onFile = onFile
     this.#code = ofPeer?.code ?? newCode(new URL(url).search)
     // A tsconfig.json decides what the files mean, so a worker checks it too.
     const check = (path: string): void => void (existsSync(path) && this.check(path))
@@ -153,7 +155,10 @@ class AppImport {
       const file = this.#project.resolve(specifier, importer, conditions)
       if (file === undefined) return undefined
       if (!this.#code.files.has(file)) this.check(file) // Only this path still has the symbolic links.
-      if (isImport) return next(pathToFileURL(file).href, context)
+      // A link may get another target before the next load, but Node.js would remember the first one.
+      const isFollowed = this.#onFile !== undefined && isOwn(realpathSync(file))
+      if (isFollowed) this.#onFile(file)
+      if (isImport) return next(pathToFileURL(isFollowed ? realpathSync(file) : file).href, context)
       return { url: pathToFileURL(realpathSync(file)).href, shortCircuit: true }
     }
     let found = isOwn(importer) || specifier === 'server-only' ? asBundler() : undefined
