@@ -1,4 +1,4 @@
-import { chownSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { chownSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checkNode } from './doctor.ts'
@@ -60,15 +60,16 @@ test('for a running peer, it says which peers do not reach each other, why, and 
   )
 })
 
-test('a data directory that cannot be written is a problem and exit 1', async () => {
+test.each([
+  ['file', 'file is a file. Choose a folder'],
+  ['link', 'link is a link to unmounted, which cannot be reached. Mount or create that'],
+])('a data directory behind a %s is a problem and exit 1', async (name, advice) => {
   const dir = tempDir()
   writeFileSync(join(dir, 'file'), '')
-  mkdirSync(join(dir, 'fine'))
-  const { code, out } = await cli(['doctor', '--data-dir', join(dir, 'file', 'data')])
+  symlinkSync('unmounted', join(dir, 'link'))
+  const { code, out } = await cli(['doctor', '--data-dir', join(dir, name, 'data')])
   expect(code).toBe(1)
-  expect(out).toMatch(
-    /PROBLEM {3}data directory: cannot write in .+\. Change its owner, or choose another with --data-dir\n/,
-  )
+  expect(out).toContain(`PROBLEM   data directory: ${join(dir, advice)}`)
 })
 
 test.each([

@@ -13,7 +13,7 @@ import type { ControlError } from '../node/ops/control/wire.ts'
 import { inSentences, relaysInSentences } from '../node/ops/observe/link-sentences.ts'
 import { printable } from '../node/ops/observe/printable.ts'
 import { timeSync, watchDisk } from '../node/peer/directory/disk-probe.ts'
-import { type OtherOwner, otherOwnerOf } from '../node/peer/directory/ownership.ts'
+import { type OtherOwner, obstacleAt, otherOwnerOf } from '../node/peer/directory/ownership.ts'
 import { importNative } from '../node/peer/platform/native.ts'
 import { glibcProblem, thisSystem } from '../node/peer/platform/system.ts'
 import type { CommandSpec } from './helpers/command.ts'
@@ -85,6 +85,8 @@ async function checkAddon(): Promise<DoctorCheck> {
 }
 
 async function checkDataDir(dataDir: string): Promise<readonly DoctorCheck[]> {
+  const obstacle = await obstacleAt(dataDir)
+  if (obstacle !== undefined) return [{ name: 'data directory', state: 'problem', text: obstacle }]
   const other = await otherOwnerOf(dataDir, true)
   if (other !== undefined) return [checkOwner(other)]
   try {

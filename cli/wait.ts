@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { shardKey } from '../mesh/ids.ts'
 import { actorsIn } from '../mesh/registry/reports.ts'
 import type { MemberStatus, NodeStatus } from '../node/api/admin.ts'
+import { commandLine } from '../node/api/command-line.ts'
 import type { GroupStatus } from '../node/api/status.ts'
 import type { ControlClient } from '../node/ops/control/client.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
@@ -189,7 +190,9 @@ async function unmigrated({ status }: MeshAnswers, control: ControlClient): Prom
   if (!status.admitted) return 'the mesh has not admitted the node yet'
   const all = await control.send('GET /v1/migrations')
   const open = all.filter(({ phase }) => phase !== 'done')
-  if (open.length > 0) return some(open.map(migrationText), '; ')
+  const failed = open.find(({ phase }) => phase === 'failed')
+  const advice = failed ? `. "${commandLine('mesh actors migrate', [failed.type])}" says what to repair` : ''
+  if (open.length > 0) return some(open.map(migrationText), '; ') + advice
   // A release that only adds fields shows once its pass has begun. Only a wait asks the hosts whether one is due.
   for (const { type } of all) {
     const answer = await control.send('POST /v1/migrate', { type, waitMs: CONFIRM_MS }).catch((error) => {

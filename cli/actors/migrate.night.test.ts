@@ -78,7 +78,9 @@ test('a broken release stops at the first of three hosts, one bad state stops no
   await rollOut('cents') // The broken host is the last one to be replaced.
   expect(await mesh(1, 'actors migrate Account')).toMatchObject({
     code: 1,
-    out: expect.stringMatching(/^Account to version 1: ended, .* 1 failed Account\/debtor: .*no such amount/),
+    out: expect.stringMatching(
+      /^Account to version 1: ended, all converted but 1 state that failed Account\/debtor: .*no such amount/,
+    ),
   })
   expect((await mesh(0, 'actors migrate')).out).toMatch(/Account 1 failed 100 % \d+ 1 $/)
   expect(await balance('a7')).toBe('700 cents')

@@ -13,7 +13,8 @@ export function migrationText(status: MigrationStatus): string {
     waiting: `waits until no host with an older class has actors of it${failed > 0 ? `, ${failed} failed` : ''}`,
     running: `${percent(progress)}, ${counts}`,
     done: `done, ${counts}`,
-    failed: `ended, ${counts}`,
+    // The count is that of the last pass, which finds most states converted if it is a second one.
+    failed: `ended, all converted but ${count(failed, 'state')} that failed`,
   }
   return `${type} ${isDowngrade ? 'back to' : 'to'} version ${version}: ${standing[phase]}`
 }

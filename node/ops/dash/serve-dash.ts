@@ -11,10 +11,10 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { PACKAGE_ROOT } from '../../entries.ts'
+import { listenAt } from '../../net/http/http-listening.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { outlastBalancers } from '../../net/http/idle-connections.ts'
 import type { ControlRoute } from '../control/routes.ts'
@@ -159,14 +159,11 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
     return node.lines(ACTOR_WATCH_ROUTE, body, pass, gone.signal)
   }
 
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject)
-    server.listen(port, '127.0.0.1', resolve)
-  })
+  const origin = await listenAt(server, { what: 'the dashboard', host: '127.0.0.1', port })
   const askMetrics = (): unknown => node.send('GET /v1/metrics', undefined, ANSWER_MS).catch(() => {}) // the page shows errors
   const counting = setInterval(askMetrics, KEEP_COUNTING_MS)
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/${token}/`,
+    url: `${origin}/${token}/`,
     close: () => {
       clearInterval(counting)
       server.close()

@@ -14,7 +14,7 @@ import { oldFormatOf } from '../../../checkpoint/store/format.ts'
 import { isDiskFull, lacksDescriptor, untilRoom } from '../../../checkpoint/store/room.ts'
 import { MeshError } from '../../api/errors.ts'
 import { refuseOtherFormat } from '../../driver/other-format.ts'
-import { makePrivate, otherOwnerOf, refuseOtherOwner } from './ownership.ts'
+import { makePrivate, obstacleAt, otherOwnerOf, refuseOtherOwner } from './ownership.ts'
 
 const holderFile = (dataDir: string): string => join(dataDir, 'holder.info')
 
@@ -85,11 +85,10 @@ export class HolderLock {
         if (format !== undefined) this.refusal = heldByOldRelease(path, format)
         return false
       }
-      throw new MeshError(
-        'DATA_DIR_UNREADABLE',
-        `cannot use the data directory ${path}: ${reasonOf(cause)}. ${remedyFor(cause, 'Let this user write there, by chown or in Kubernetes by fsGroup, or choose another with --data-dir')}.`,
-        { cause },
-      )
+      const why =
+        (await obstacleAt(path)) ??
+        `${reasonOf(cause)}. ${remedyFor(cause, 'Let this user write there, by chown or in Kubernetes by fsGroup, or choose another with --data-dir')}`
+      throw new MeshError('DATA_DIR_UNREADABLE', `cannot use the data directory ${path}: ${why}.`, { cause })
     }
     await refuseOtherOwner(path, true)
     return true

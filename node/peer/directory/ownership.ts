@@ -9,8 +9,8 @@
 // Windows has no such owners and modes. A directory inherits the permissions of its parent there.
 
 import type { Stats } from 'node:fs'
-import { appendFile, chmod, lstat, readdir, readFile, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { appendFile, chmod, lstat, readdir, readFile, readlink, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { commandLine } from '../../api/command-line.ts'
 import { MeshError } from '../../api/errors.ts'
 
@@ -91,6 +91,17 @@ export async function otherOwnerOf(dataDir: string, deep = false): Promise<Other
 export async function refuseOtherOwner(dataDir: string, deep = false): Promise<void> {
   const other = await otherOwnerOf(dataDir, deep)
   if (other !== undefined) throw other.refusal
+}
+
+/** What keeps this absolute path from being a directory, whoever owns it. Undefined if nothing does. */
+export async function obstacleAt(path: string): Promise<string | undefined> {
+  const found = await stat(path).catch(nothing)
+  if (found !== undefined)
+    return found.isDirectory() ? undefined : `${path} is a file. Choose a folder with --data-dir`
+  const target = await readlink(path).catch(nothing)
+  if (target !== undefined)
+    return `${path} is a link to ${target}, which cannot be reached. Mount or create that, or choose another folder with --data-dir`
+  return dirname(path) === path ? undefined : obstacleAt(dirname(path))
 }
 
 /**
