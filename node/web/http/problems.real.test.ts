@@ -11,7 +11,7 @@ import { Actor } from '../../index.ts'
 import { about, passedOn } from '../../kernel/call/call-errors.ts'
 import { executedOf } from '../../kernel/call/executed.ts'
 import { createGateway } from './index.ts'
-import { CODES, problemOf } from './problems.ts'
+import { CODES, isForApp, problemOf, RequestRefused } from './problems.ts'
 import { isPassing } from './protocol.ts'
 import { connect, SESSION } from './test-support/served.ts'
 
@@ -128,4 +128,9 @@ test('users with very long IDs can call, and share no keys', async () => {
     return (await gateway.fetch(new Request('http://localhost/mesh/Counter/a/add', init))).json()
   }
   expect([await add('ada'), await add('bob'), await add('ada')]).toEqual([1, 2, 1])
+})
+
+test('the app hears of a value that is too large for the mesh, but not of one that the gateway refuses', () => {
+  const errors = [new MeshError('TOO_LARGE', 'the user'), new RequestRefused('TOO_LARGE', 'the body')]
+  expect(errors.map((error) => isForApp(error, problemOf(error, 'no')))).toEqual([true, false])
 })

@@ -84,9 +84,15 @@ function shownOfNested({ code }: MeshError): HttpAnswer | undefined {
 
 export const INTERNAL = 'INTERNAL'
 
-/** Whether the app has to hear of the error that a client sees as `problem`. */
-export const isForApp = (error: unknown, { code }: Problem): boolean =>
-  code === INTERNAL || (mayBeBug(code) && !(error instanceof PublicError))
+/**
+ * Whether the app has to hear of the error that a client sees as `problem`. A value that has passed the gateway and is too large
+ * for the mesh may be the app's own, such as its user or a list's range, and the client's answer does not say which.
+ */
+export function isForApp(error: unknown, { code }: Problem): boolean {
+  if (code === INTERNAL) return true
+  if (error instanceof PublicError) return false
+  return mayBeBug(code) || (code === 'TOO_LARGE' && !(error instanceof RequestRefused))
+}
 
 /** All codes that do not come from the app, with their statuses. */
 export const CODES: ReadonlyMap<string, number> = new Map([
