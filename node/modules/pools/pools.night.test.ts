@@ -27,7 +27,7 @@ test(
 )
 
 test(
-  "[blamed-read-runs-alone] another job's poison fails no input that has shared its worker",
+  "[blamed-call-runs-alone] another job's poison fails no input that has shared its worker",
   async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'pools-'))
     onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }))

@@ -101,7 +101,7 @@ export class LiveActor {
   #knownEntered: EnteredCalls | undefined
   #knownTransactions: Transactions | undefined
   #knownOvertaking: Overtaking | undefined
-  /** Made for the first suspect among the reads of an object in a worker. */
+  /** Made for the first suspect of an object in a worker. */
   #solitude: Solitude | undefined
   #stage: LiveActorStage = 'starting'
   /** `taken` while work runs in a turn, or waits for the event loop. */
@@ -759,15 +759,14 @@ export class LiveActor {
   }
 
   #runSuspect(call: MethodCall): Promise<void> {
-    if (!this.#init.info.isolation || !this.#isPlainRead(call.frame, call.source))
-      return this.#runRegistered(call)
+    if (!this.#init.info.isolation) return this.#runRegistered(call)
     this.#solitude ??= new Solitude(
       this.#init,
       () => this.#execution.running,
       () => this.#isOver,
     )
-    // A registration that ends without a run would clear the blame of the read.
-    return this.#solitude.runRead(call, async () =>
+    // A registration that ends without a run would clear the blame of the call.
+    return this.#solitude.runSuspect(call, async () =>
       this.#mayGoOn(call) ? this.#runRegistered(call) : undefined,
     )
   }
@@ -780,7 +779,7 @@ export class LiveActor {
   }
 
   #begin(call: MethodCall): MaybePending {
-    const held = this.#solitude?.admit(call, this.#isPlainRead(call.frame, call.source)) // [blamed-read-runs-alone]
+    const held = this.#solitude?.admit(call) // [blamed-call-runs-alone]
     if (held === undefined) return this.#execution.run(call)
     return held.then(() => {
       if (!this.#mayGoOn(call)) return undefined

@@ -76,10 +76,10 @@ const jitterOf = (name: string): number =>
 /** Reports that the work has ended without crashing its host. `isLost`: its worker has died. Idempotent. */
 export type EndPoisonCheck = (isLost?: boolean) => void
 
-/** The losses of a worker for which a read was not blamed, because other calls ran beside it (suspects.ts). */
+/** The losses of a worker for which a call was not blamed, because other calls ran beside it (suspects.ts). */
 export interface SharedLosses {
   readonly count: number
-  /** Before the last loss, the read had the worker to itself for all the time that it may. */
+  /** Before the last loss, the call had the worker to itself for all the time that it may. */
   readonly hasOverstayed: boolean
 }
 

@@ -30,8 +30,8 @@ function worker(type: object = {}) {
   const read = (method: string, chain: readonly ActorKey[] = []): void => {
     const frame = { method, args: new Uint8Array(), chain } as CallFrame
     const call = { frame, endPoisonCheck: (isLost?: boolean) => void (isLost && blamed.push(method)) }
-    void solitude.runRead(call, async () => {
-      for (let held = solitude.admit(call, true); held; held = solitude.admit(call, true)) await held
+    void solitude.runSuspect(call, async () => {
+      for (let held = solitude.admit(call); held; held = solitude.admit(call)) await held
       call.endPoisonCheck(await new Promise<boolean>((end) => running.set(method, end)))
     })
   }
@@ -51,7 +51,7 @@ function worker(type: object = {}) {
   return { read, end, runningAfter, blamed, crash: () => end([...running.keys()], true) }
 }
 
-test('[blamed-read-runs-alone] a blamed read waits for earlier calls, and only its own calls pass it', async () => {
+test('[blamed-call-runs-alone] a blamed read waits for earlier calls, and only its own calls pass it', async () => {
   const { read, end, runningAfter, crash, blamed } = worker()
   for (const method of ['early', 'blamed', 'late']) read(method)
   expect(await runningAfter(1000)).toEqual(['early'])

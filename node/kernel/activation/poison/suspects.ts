@@ -6,12 +6,12 @@
 // - [suspicion-only-delays] The refusal of quarantined work is final only if that work is proven poison. Otherwise a send
 //   or an alarm comes again, as the same call.
 //
-// The reads of an actor share its worker. So a slow read may be there each time that yet another call ends the worker.
+// Reads run beside the other calls of their actor. So a slow call may be there each time that yet another one ends their worker.
 //
-// - [blamed-read-runs-alone] A read that was blamed waits for the running calls, and later calls wait for that read. If its worker
-//   is lost while the read has company, the read is not blamed again.
+// - [blamed-call-runs-alone] In a worker, a call that was blamed waits for the running calls, and later calls wait for the blamed
+//   one. If the worker is lost while that call has company, the call is not blamed again.
 // - [solitude-has-an-end] A call may hang, or wait for a later one. So both waits end after a time, which grows with each shared
-//   loss. A read that has used up its time lets the others go first after the loss.
+//   loss. A call that has used up its time lets the others go first after the loss.
 
 import type { ActorClass } from '../../../api/actor.ts'
 import type { MeshHandle } from '../../../driver/mesh-handle.ts'
@@ -45,10 +45,10 @@ interface SuspectCall {
 
 /** The most suspects in one registration: enough to save registry commits, and few enough to find the culprit after a crash. */
 const MAX_TRIED_TOGETHER = 32
-/** How long a blamed read waits for others, and then others for that read. Each shared loss makes it four times as long. */
+/** How long a blamed call waits for others, and then others for that call. Each shared loss makes it four times as long. */
 const SOLITUDE_FIRST_MS = 2000
 /**
- * After this many shared losses, a read is blamed as if it were alone: longer waits would harm the callers of its actor more than
+ * After this many shared losses, a call is blamed as if it were alone: longer waits would harm the callers of its actor more than
  * a quarantine, which is only a pause. That does not hold for a pool, where nobody waits for an input, and a quarantine fails it.
  */
 const MOST_SHARED_LOSSES = 2
@@ -116,7 +116,7 @@ export async function registerSuspect(
   return services.poisonChecks.isProven(entry, work) ? refused : { ...refused, isPostponed: true } // [suspicion-only-delays]
 }
 
-/** The wish of a blamed read to run alone. */
+/** The wish of a blamed call to run alone. */
 interface Claim {
   readonly call: SuspectCall
   readonly limitMs: number
@@ -125,15 +125,15 @@ interface Claim {
   company: 'not begun' | 'none' | 'some'
 }
 
-/** Decides when the calls of an object in a worker may begin [blamed-read-runs-alone]. */
+/** Decides when the calls of an object in a worker may begin [blamed-call-runs-alone]. */
 export class Solitude {
   readonly #actor: SuspectedActor
   /** The number of the object's methods that run. */
   readonly #running: () => number
   readonly #isOver: () => boolean
-  /** Of the reads that wait or run, in the order of their arrival. */
+  /** Of the blamed calls that wait or run, in the order of their arrival. */
   readonly #claims = new Map<SuspectCall, Claim>()
-  /** Wakes the blamed reads that wait. */
+  /** Wakes the blamed calls that wait. */
   readonly #quieter: Signal
   /** Wakes the other calls that wait. */
   readonly #freed: Signal
@@ -152,8 +152,8 @@ export class Solitude {
     if (this.#isOver()) this.#freed.raise()
   }
 
-  /** For a suspect that reads. `run` registers the call, and runs it after {@link admit}. */
-  async runRead(call: SuspectCall, run: () => Promise<void>): Promise<void> {
+  /** `run` registers the call, and runs it after {@link admit}. */
+  async runSuspect(call: SuspectCall, run: () => Promise<void>): Promise<void> {
     const { entry, services } = this.#actor
     const shared = services.poisonChecks.sharedLosses(entry, () => workOf(call.frame))
     const isKnown = shared !== undefined || isBlamed(this.#actor, call)
@@ -174,7 +174,7 @@ export class Solitude {
   }
 
   /** Undefined if the call begins now. Otherwise ask again when the promise has resolved. */
-  admit(call: SuspectCall, isRead: boolean): Promise<void> | undefined {
+  admit(call: SuspectCall): Promise<void> | undefined {
     const now = this.#actor.services.clock.now()
     const own = this.#claims.get(call)
     if (this.#isNested(call)) return undefined
@@ -183,7 +183,7 @@ export class Solitude {
     for (const claim of this.#claims.values()) if (claim.company === 'none') claim.company = 'some'
     if (own !== undefined) own.company = this.#running() === 0 ? 'none' : 'some'
     if (own?.company === 'none') own.until = now + own.limitMs
-    if (isRead) this.#blameOnlyIfAlone(call, own)
+    this.#blameOnlyIfAlone(call, own)
     return undefined
   }
 
@@ -201,7 +201,7 @@ export class Solitude {
     call.awaitsSolitude = false
   }
 
-  /** `claim` is also missing if the blame of the read reached this peer's registry only after its retry. */
+  /** `claim` is also missing if the blame of the call reached this peer's registry only after its retry. */
   #blameOnlyIfAlone(call: SuspectCall, claim: Claim | undefined): void {
     const { entry, services } = this.#actor
     const { poisonChecks, clock } = services
