@@ -49,11 +49,27 @@ class Clerk extends Actor {
   }
 }
 
+class Auditor extends Actor {
+  async work() {
+    const account = this.context.actor('Account', 'ada')
+    const [before] = await Promise.all([account['balance']!(), account['deposit']!(5)])
+    return before
+  }
+}
+
 const actors = { Account, Clerk }
 
-test('[creation-awaits-refusals]: a rerun does not make a refused write after the creation', async () => {
+test('[write-awaits-unrecorded]: a rerun does not make a refused write after the creation', async () => {
   await everyCrash({ actors }, async (mesh) => {
     expect(await mesh.actor(Clerk, 'one').work()).toEqual(['NOT_FOUND', 100])
+  })
+})
+
+test('[write-awaits-unrecorded]: a read of a caller without the class does not see its later write', async () => {
+  const peers = [{ actors }, { actors }, { actors: { Auditor } }, { actors: { Auditor } }]
+  await everyCrash({ peers, only: (crash) => /^before \d+$/.test(crash) }, async (mesh) => {
+    await mesh.actor(Account, 'ada').open(0)
+    expect(await mesh.actor(Auditor, 'one').work()).toBe(0)
   })
 })
 

@@ -44,7 +44,7 @@ import { withExecuted } from './executed.ts'
 import { type InternalOptions, LETS_GO, ON_COST, STORED_FOR } from './internal-options.ts'
 import { keyOf, ownerOf, refuseKey } from './keys.ts'
 import { timeoutOf } from './long-calls.ts'
-import { ifMissing, isReplayed, mayWrite, requestOf, withWriters } from './nested-calls.ts'
+import { isReplayed, mayWrite, rankOf, requestOf, withWriters } from './nested-calls.ts'
 import { type OnCallEnd, OutgoingCall, type ResultAnswer } from './outgoing-call.ts'
 import { checkDurability, checkSendOptions, madeThrough } from './ref.ts'
 import { REFUSAL_PAUSE_MS, Unanswered } from './retries.ts'
@@ -517,8 +517,8 @@ export class CallClient {
         trail && calls?.asked({ title: request.title, write: isTracked && isInTrail ? call : undefined })
       if (trail === undefined) answer = await send(call)
       else if (isInTrail) {
-        const missing = isTracked ? ifMissing(init, this.#services.mesh.registry) : undefined
-        answer = await trail.ask({ ...request, unanswered, ifMissing: missing }, (place) => send(call, place))
+        const rank = isTracked ? rankOf(init, this.#services.mesh.registry) : undefined
+        answer = await trail.ask({ ...request, unanswered, rank }, (place) => send(call, place))
       } else answer = await trail.askAnew(() => send({ ...init, sender, readsOnly })) // [unreplayed-call-is-new]
       if (unanswered) calls?.answered(unanswered)
     }

@@ -10,7 +10,7 @@
 import { isOldPath } from '../../../checkpoint/old-formats/old-work.ts'
 import { placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { Seed } from '../../../checkpoint/records/seed.ts'
-import { capabilityAt, hasWrite } from '../../../mesh/capabilities.ts'
+import { type Capability, capabilityAt, hasWrite } from '../../../mesh/capabilities.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { liveHostsOf } from '../../../mesh/registry/migrations.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
@@ -33,7 +33,7 @@ import {
   type TrailRequest,
   type TrailStore,
 } from './trail.ts'
-import type { IfMissing } from './trail-departures.ts'
+import type { WriteRank } from './trail-departures.ts'
 import { NO_PART, TrailParts } from './trail-parts.ts'
 import type { Standstill } from './trail-standstill.ts'
 import { handOver, type OpenWrites, type UnansweredCall } from './unanswered.ts'
@@ -76,12 +76,14 @@ export interface NestedCall
 export const mayWrite = ({ info, type, writers }: Target, method: string): boolean =>
   (info?.readOnly.has(method) !== true || writers !== undefined) && !isBookkeeping(type)
 
+const classesAtHosts = (registry: RegistryState | undefined, type: string): readonly Capability[] =>
+  registry ? liveHostsOf(registry, type).flatMap((host) => capabilityAt(host, type) ?? []) : []
+
 /** Adds the `writers` to the target of a read, if there are any [write-anywhere-is-a-write]. */
 export function withWriters<Call extends NestedCall>(call: Call, registry: RegistryState | undefined): Call {
   const { target, method } = call
-  if (registry === undefined || !target.info?.readOnly.has(method)) return call
-  const classes = liveHostsOf(registry, target.type).flatMap((host) => capabilityAt(host, target.type) ?? [])
-  const writers = classes.filter((each) => hasWrite(each, method))
+  if (!target.info?.readOnly.has(method)) return call
+  const writers = classesAtHosts(registry, target.type).filter((each) => hasWrite(each, method))
   return writers.length === 0 ? call : { ...call, target: { ...target, writers } }
 }
 
@@ -99,16 +101,16 @@ export function isReplayed(
   return !registry?.peers.values().some((peer) => capabilityAt(peer, type)?.notReplayed?.includes(method))
 }
 
-/** [creation-awaits-refusals]. A peer without the class asks the `registry`. */
-export function ifMissing(
+/** [write-awaits-unrecorded]. A peer without the class asks the `registry`. */
+export function rankOf(
   { target, method, mustExist }: NestedCall,
   registry: RegistryState | undefined,
-): IfMissing {
-  const { info, type } = target
-  const creates = info?.allMethods.has(method)
-    ? info.creates.has(method)
-    : registry?.peers.values().some((peer) => capabilityAt(peer, type)?.creates.includes(method))
-  return creates && !mustExist ? 'creates' : 'needs'
+): WriteRank {
+  const { info, type, writers } = target
+  const classes = classesAtHosts(registry, type).filter(({ methods }) => methods.includes(method))
+  if (writers !== undefined || classes.some((each) => !hasWrite(each, method))) return 'may be a read'
+  const creates = info?.creates.has(method) || classes.some((each) => each.creates.includes(method))
+  return creates && !mustExist ? 'creates actor' : 'needs actor'
 }
 
 /** A call with a key is known by that key, whatever its arguments are in a rerun. */

@@ -3,8 +3,8 @@
 //     a read     waits until the write before it has left
 //     a write    waits for that too, for the answers of the reads before it, and then for its record [trail-before-write]
 //
-// - [creation-awaits-refusals] A write that may create its actor also waits for the answers of earlier writes to that actor which
-//   may not. A missing actor has no record in which it could store their NOT_FOUND, so a rerun would make them after the creation.
+// - [write-awaits-unrecorded] A write also waits for the answers of earlier writes to its actor that may leave no record there, and
+//   whose outcome it could change. Otherwise a rerun would make them again, after that write. `RANKS` has the two cases.
 // - [waits-only-for-earlier] A request waits only for requests with an earlier place. So the first request that has not left can
 //   always go on, and the parallel calls of a run never wait for each other in a circle.
 
@@ -35,8 +35,12 @@ interface OpenRead {
   readonly answered: Promise<unknown>
 }
 
-/** `creates`: the write creates its actor if that is missing. `needs`: the write is refused then. */
-export type IfMissing = 'creates' | 'needs'
+/**
+ * A write waits for those of an earlier rank [write-awaits-unrecorded]. `may be a read`: a host has the method as a read, which
+ * its caller's class does not know. `needs actor`: a missing actor refuses the write, and has no log for that answer.
+ */
+const RANKS = ['may be a read', 'needs actor', 'creates actor'] as const
+export type WriteRank = (typeof RANKS)[number]
 
 export class Departures {
   readonly #run: WaitingRun
@@ -52,8 +56,8 @@ export class Departures {
   #openReads: Set<OpenRead> | undefined
   /** The former `#openReads` that are not empty yet. */
   #awaitedReads: Set<ReadonlySet<OpenRead>> | undefined
-  /** By actor, the writes without an answer that need the actor to exist. Made on demand. */
-  #refusable: Map<ActorKey, Set<OpenRead>> | undefined
+  /** By rank and actor, the writes without an answer for which no write waits yet. Made on demand. */
+  #unrecorded: Map<`${WriteRank} ${ActorKey}`, Set<OpenRead>> | undefined
 
   /** `main`: for a part (trail-parts.ts), the departures of the code around the part. */
   constructor(run: WaitingRun, lines: NewLines, main: Departures | undefined, refuseIf: RefuseIf) {
@@ -76,11 +80,13 @@ export class Departures {
     void read.answered.then(() => reads.delete(read))
   }
 
-  /** Notes a write that a missing actor would refuse [creation-awaits-refusals]. */
-  addRefusable(write: OpenRead & { readonly actor: ActorKey }): void {
-    this.#refusable ??= new Map()
-    const writes = this.#refusable.get(write.actor) ?? new Set()
-    this.#refusable.set(write.actor, writes.add(write))
+  /** Notes a write, after its {@link beforeWrite} [write-awaits-unrecorded]. */
+  addWrite(write: OpenRead, rank: WriteRank): void {
+    if (write.actor === undefined || rank === RANKS.at(-1)) return
+    this.#unrecorded ??= new Map()
+    const key = `${rank} ${write.actor}` as const
+    const writes = this.#unrecorded.get(key) ?? new Set()
+    this.#unrecorded.set(key, writes.add(write))
     void write.answered.then(() => writes.delete(write))
   }
 
@@ -94,14 +100,13 @@ export class Departures {
    * all requests so far. One without an `actor` goes through the node, and forbids the rerun anyway.
    * The save waits for a microtask, so that the writes of a `Promise.all` share one record.
    */
-  beforeWrite(actor: ActorKey | undefined, place?: number, ifMissing?: IfMissing): Promise<void> {
+  beforeWrite(actor: ActorKey | undefined, place?: number, rank?: WriteRank): Promise<void> {
     if (place !== undefined) this.#enter(place)
     const reads = this.#readsBefore(actor, place ?? this.#nextPlace)
-    const refusals =
-      actor && ifMissing === 'creates' ? this.#takeRefusable(actor, place ?? this.#nextPlace) : undefined
-    const needed = (refusals ? Promise.all([reads, ...refusals]) : reads).then(() => this.#lines.count)
+    const writes = actor && rank && this.#takeUnrecorded(actor, rank, place ?? this.#nextPlace)
+    const needed = (writes?.length ? Promise.all([reads, ...writes]) : reads).then(() => this.#lines.count)
     const errors = this.#errors
-    const ofMain = this.#main?.beforeWrite(actor, undefined, ifMissing)
+    const ofMain = this.#main?.beforeWrite(actor, undefined, rank)
     const isFirst = this.#lastWrite === undefined && ofMain === undefined
     const ready = isFirst ? needed : Promise.all([needed, this.#lastWrite, ofMain]).then(([count]) => count)
     const save = (count: number): Promise<void> | undefined => {
@@ -149,12 +154,15 @@ export class Departures {
         if (actor !== undefined && read.actor === actor) await this.#answerOf(read, place)
   }
 
-  /** The answers for which the write at `place` has to wait [creation-awaits-refusals]. Later writes wait for that write. */
-  #takeRefusable(actor: ActorKey, place: number): readonly Promise<unknown>[] | undefined {
-    const writes = this.#refusable?.get(actor)
-    if (!writes?.size) return undefined
-    this.#refusable?.delete(actor)
-    return [...writes].map((write) => this.#answerOf(write, place))
+  /** The answers for which the write at `place` has to wait [write-awaits-unrecorded]. Later writes wait for that write. */
+  #takeUnrecorded(actor: ActorKey, rank: WriteRank, place: number): readonly Promise<unknown>[] | undefined {
+    const unrecorded = this.#unrecorded
+    if (unrecorded === undefined) return undefined
+    return RANKS.slice(0, RANKS.indexOf(rank)).flatMap((earlier) => {
+      const writes = [...(unrecorded.get(`${earlier} ${actor}`) ?? [])]
+      unrecorded.delete(`${earlier} ${actor}`)
+      return writes.map((write) => this.#answerOf(write, place))
+    })
   }
 
   /** The answer of `read`, for the write at `place` to wait for. */

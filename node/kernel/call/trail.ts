@@ -51,7 +51,7 @@ import type { MeshError } from '../../api/errors.ts'
 import { sleep } from '../../ports/timing.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import type { CallIdentity } from './call-numbers.ts'
-import { Departures, type IfMissing } from './trail-departures.ts'
+import { Departures, type WriteRank } from './trail-departures.ts'
 import { cannotRunAgain, couldNotRunAgain, type Overflow, rerunDiffers, standsStill } from './trail-errors.ts'
 import { type LineStore, NewLines } from './trail-lines.ts'
 import { Standstill, type TimedRun } from './trail-standstill.ts'
@@ -94,7 +94,7 @@ export interface TrailRequest {
   readonly args: Uint8Array
   readonly kind: RequestKind
   /** Set for a write. */
-  readonly ifMissing?: IfMissing | undefined
+  readonly rank?: WriteRank | undefined
   readonly version?: number | undefined
   /** Gets the place of a request that has to be made, at once, and not only when the request may leave. */
   readonly unanswered?: { place?: number } | undefined
@@ -548,13 +548,13 @@ export class Trail {
       hasEffect: isRepeat && EFFECT_WITHOUT_ANSWER[request.kind],
     })
     if (!isRead) this.#openWrites++
-    const { actor, ifMissing } = request
-    const turn = isRead ? this.#departures.lastWrite : this.#departures.beforeWrite(actor, place, ifMissing)
+    const { actor, rank } = request
+    const turn = isRead ? this.#departures.lastWrite : this.#departures.beforeWrite(actor, place, rank)
     const answered = (turn?.then(perform, notSent) ?? perform()).then((answer) =>
       this.#hear(request, place, answer, mark),
     )
     if (isRead && !request.isOutside) this.#departures.addRead({ place, actor, answered })
-    if (actor && ifMissing === 'needs') this.#departures.addRefusable({ place, actor, answered })
+    if (rank) this.#departures.addWrite({ place, actor, answered }, rank)
   }
 }
 
