@@ -9,8 +9,11 @@ import { outlastBalancers } from '../net/http/idle-connections.ts'
 
 /** How often a closing server looks for connections whose last request has ended. */
 const IDLE_POLL_MS = 50
-/** How long a closing server goes on accepting connections if each turn brings a new one. */
-const ACCEPT_MS = 1000
+/**
+ * How many connections a closing server still accepts if each turn brings a new one: all that Node's default backlog holds.
+ * A bound in time would reset those of a busy process, whose turns are long.
+ */
+const BACKLOG = 512
 
 /**
  * A request may be on its way when its idle connection is closed, and a proxy cannot repeat such a POST. So a closing server answers
@@ -36,12 +39,10 @@ async function acceptWaiting(server: Server): Promise<void> {
   }
   await setImmediate() // From here, each turn has a whole poll of the sockets.
   server.on('connection', onConnection)
-  for (
-    const end = performance.now() + ACCEPT_MS;
-    hasAccepted && performance.now() < end;
-    await setImmediate()
-  )
+  for (let turns = 0; hasAccepted && turns < BACKLOG; turns++) {
     hasAccepted = false
+    await setImmediate()
+  }
   server.off('connection', onConnection)
 }
 
