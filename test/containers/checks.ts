@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../../cli/helpers/exit-codes.ts'
-import { ROOT } from '../package/install.ts'
+import { PRESENT } from '../releases/installed.ts'
 import { BROKEN, NEW, NEW_TEXT } from './images.ts'
 import { type Machine, until } from './lab.ts'
 import type { Experience, Tally } from './visitors.ts'
@@ -21,16 +21,31 @@ const FAILOVER_MS = 5000
 
 export const report = (line: string): void => void process.stdout.write(`${line}\n`)
 
-export const shipped = (file: string): string => readFileSync(join(ROOT, 'docs/operating', file), 'utf8')
+/** A file of docs/operating, as the release in the folder `code` has it. */
+export const shipped = (file: string, code = PRESENT): string =>
+  readFileSync(join(code, 'docs/operating', file), 'utf8')
+
+/** Runs `mesh` beside a peer. */
+export type MeshCommand = (args: string) => Promise<string>
+
+/** `second` says how long the load has been running, as the report of a failed request does. */
+type Action = (second: () => number) => Promise<unknown>
 
 /** An app, as its visitors reach it from the operator's machine. */
 export class Site {
   readonly #operator: Machine
   readonly #origin: string
+  readonly #clientReleases: readonly string[]
 
-  constructor(operator: Machine, origin: string) {
+  constructor(operator: Machine, origin: string, clientReleases: readonly string[] = [PRESENT]) {
     this.#operator = operator
     this.#origin = origin
+    this.#clientReleases = clientReleases
+  }
+
+  /** The same app, for visitors whose pages have the clients of the releases in these folders. */
+  withClientsOf(releases: readonly string[]): Site {
+    return new Site(this.#operator, this.#origin, releases)
   }
 
   #get(path: string): Promise<string> {
@@ -49,25 +64,26 @@ export class Site {
   }
 
   /** An action of the operator, which no visitor may notice. */
-  planned(title: string, action: () => Promise<unknown>): Promise<void> {
+  planned(title: string, action: Action): Promise<void> {
     return this.#underLoad(title, action, ({ plain }) => plain.failures.length === 0)
   }
 
   /** A fault, which may fail the plain requests that it meets. Our client only takes longer. */
-  unplanned(title: string, action: () => Promise<unknown>): Promise<void> {
+  unplanned(title: string, action: Action): Promise<void> {
     return this.#underLoad(title, action, ({ client }) => client.longest.ms < FAILOVER_MS)
   }
 
   /** A bad tally fails the command only at its end, since the later steps are still worth seeing. */
-  async #underLoad(title: string, action: () => Promise<unknown>, accepts: (tally: Tally) => boolean) {
+  async #underLoad(title: string, action: Action, accepts: (tally: Tally) => boolean) {
     const stopFile = randomUUID()
     const start = Date.now()
+    const second = (): number => Math.round((Date.now() - start) / 1000)
     const [printed] = await Promise.all([
       this.#operator.run(
-        `${process.execPath} ${import.meta.dirname}/visitors.ts ${this.#origin} ${stopFile}`,
+        `${process.execPath} ${import.meta.dirname}/visitors.ts ${this.#origin} ${stopFile} ${this.#clientReleases.join(' ')}`,
       ),
       sleep(MARGIN_MS)
-        .then(action)
+        .then(() => action(second))
         .then(() => sleep(MARGIN_MS))
         .finally(() => this.#operator.write(stopFile, '')),
     ])
@@ -75,9 +91,7 @@ export class Site {
     const { plain, client, lost, doubled } = tally
     const isOk = lost === 0 && doubled === 0 && client.failures.length === 0 && accepts(tally)
     if (!isOk) process.exitCode = 1
-    report(
-      `${isOk ? 'ok    ' : 'FAILED'} ${title}, in ${Math.round((Date.now() - start) / 1000)} s: ${lost} calls lost, ${doubled} doubled`,
-    )
+    report(`${isOk ? 'ok    ' : 'FAILED'} ${title}, in ${second()} s: ${lost} calls lost, ${doubled} doubled`)
     reportExperience('our client', client)
     reportExperience('plain HTTP', plain)
   }
@@ -122,8 +136,8 @@ export async function cutOffFromPeers(machine: Machine): Promise<void> {
   await machine.run(rules('--delete'))
 }
 
-/** `mesh` runs a command beside a peer. A lost machine must leave no warning behind once it is replaced. */
-export async function untilWhole(mesh: (args: string) => Promise<string>): Promise<void> {
+/** A lost machine must leave no warning behind once it is replaced. */
+export async function untilWhole(mesh: MeshCommand): Promise<void> {
   await mesh('wait --for members=3,replicas-ok --timeout 5m')
   await until('no warning is left', async () => {
     const { warnings } = JSON.parse(await mesh('status --json'))

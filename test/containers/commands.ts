@@ -11,9 +11,9 @@ export const COMPOSE = {
 
 export const KUBECTL = {
   makeSecret: '(umask 077; openssl rand -hex 32 > mesh.secret)',
-  deploy: `kubectl create secret generic mesh --from-file=mesh.secret
-kubectl create secret generic mesh-env --from-literal=PROXIES=1
-kubectl apply -f kubernetes.yaml`,
+  storeSecrets: `kubectl create secret generic mesh --from-file=mesh.secret
+kubectl create secret generic mesh-env --from-literal=PROXIES=1`,
+  apply: 'kubectl apply -f kubernetes.yaml',
   wait: 'kubectl rollout status statefulset mesh',
   dash: 'kubectl exec -it mesh-0 -- mesh dash --port 8081',
   forward: 'kubectl port-forward mesh-0 8081',

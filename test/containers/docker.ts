@@ -13,14 +13,21 @@ import {
   untilWhole,
 } from './checks.ts'
 import { COMPOSE } from './commands.ts'
-import { type Images, NEW, OLD, replaced } from './images.ts'
+import { type Images, NEW, replaced, type Starter } from './images.ts'
 import { type Lab, type Machine, OPERATOR, startDocker } from './lab.ts'
+import { tryUpgrade } from './upgrade.ts'
 
 const inApp = (server: Machine, script: string): Promise<string> => server.run(`cd my-app\n${script}`)
 const up = (server: Machine) => inApp(server, COMPOSE.up)
+const meshOn = (server: Machine) => (args: string) => inApp(server, `${COMPOSE.mesh} ${args}`)
 
 /** The servers reach no registry. So their Dockerfile only names an image that the builder has made of the real one. */
 const checkOut = (server: Machine, image: string) => server.write('my-app/Dockerfile', `FROM ${image}\n`)
+
+async function copyStarter(server: Machine, { image, app }: Starter): Promise<void> {
+  checkOut(server, image)
+  await inApp(server, `cp ${app}/compose*.yaml ${app}/.dockerignore .`)
+}
 
 export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   const operator = await lab.operator()
@@ -29,39 +36,62 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   await operator.run(`install -d -o 1000 ${share}`)
 
   /** The machine at 10.0.0.n, with the .env of production.md, and a network share for its archive. Machine 4 replaces machine 3. */
-  async function install(n: number, image: string): Promise<Machine> {
+  async function install(n: number, starter: Starter): Promise<Machine> {
     const server = await lab.server(operator, n)
     await startDocker(server, 'docker-compose')
     const settings = /^COMPOSE_FILE=[^`]+/m
-      .exec(shipped('production.md'))![0]
+      .exec(shipped('production.md', starter.code))![0]
       .replace(/^PEER_3=.*/m, `PEER_3=10.0.0.${Math.max(3, n)}`)
       .replace(/^ADDRESS=.*/m, `ADDRESS=10.0.0.${n}`)
       .replace(/^MESH_ARCHIVE=.*/m, `MESH_ARCHIVE=/archive/mesh\nARCHIVE_DIR=${share}`)
     server.write('my-app/.env', settings)
     server.write('my-app/mesh.secret', secret)
-    checkOut(server, image)
+    await copyStarter(server, starter)
     await inApp(
       server,
       `docker load --input ${images.archive}
-      cp ${images.app}/compose*.yaml ${images.app}/.dockerignore .
       chmod 600 mesh.secret
       chown 1000 mesh.secret`,
     )
     return server
   }
 
-  const servers = await Promise.all([install(1, OLD), install(2, OLD), install(3, OLD)])
+  const servers = await Promise.all([
+    install(1, images.former),
+    install(2, images.former),
+    install(3, images.former),
+  ])
   const [first, second, third] = servers
-  const mesh = (args: string) => inApp(first, `${COMPOSE.mesh} ${args}`)
+  const mesh = meshOn(first)
   await Promise.all(servers.map(up))
 
   const origin = `http://${OPERATOR}`
-  const caddyfile = replaced(shipped('deploy/Caddyfile'), 'app.example.com', origin)
-  operator.write('Caddyfile', caddyfile)
+  const caddyfileOf = ({ code }: Starter): string =>
+    replaced(shipped('deploy/Caddyfile', code), 'app.example.com', origin)
+  async function reloadProxy(caddyfile: string): Promise<void> {
+    operator.write('Caddyfile', caddyfile)
+    await operator.run(COMPOSE.reloadProxy)
+  }
+  operator.write('Caddyfile', caddyfileOf(images.former))
   operator.start('caddy', 'caddy run')
   const site = new Site(operator, origin)
   await site.untilServed()
   report('ok     three machines form a cluster')
+
+  await tryUpgrade(site, images, {
+    peers: servers.map(meshOn),
+    async check(starter) {
+      await copyStarter(first, starter)
+      return inApp(first, COMPOSE.check)
+    },
+    async rollOut(starter) {
+      await reloadProxy(caddyfileOf(starter))
+      for (const server of servers) {
+        await copyStarter(server, starter)
+        await up(server)
+      }
+    },
+  })
 
   await expectDashboard(first, first.start('dash', `cd my-app && ${COMPOSE.dash}`))
   await first.run('docker stop $(docker ps --quiet --filter label=com.docker.compose.oneoff=True)')
@@ -103,15 +133,14 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
     await untilWhole(mesh)
   })
 
-  const successor = await install(4, NEW)
+  const successor = await install(4, { ...images.present, image: NEW })
   await site.unplanned(
     'a machine is lost with its disk, and one with a new address replaces it',
     async () => {
       await operator.run(`ip link set ${third.name} down`)
       await third.end()
       await up(successor)
-      operator.write('Caddyfile', replaced(caddyfile, '10.0.0.3', '10.0.0.4'))
-      await operator.run(COMPOSE.reloadProxy)
+      await reloadProxy(replaced(caddyfileOf(images.present), '10.0.0.3', '10.0.0.4'))
       await untilWhole(mesh)
     },
   )

@@ -12,8 +12,9 @@ import {
 } from './checks.ts'
 import { startControlPlane, startNode } from './cluster.ts'
 import { KUBECTL } from './commands.ts'
-import { type Images, NEW } from './images.ts'
+import { type Images, NEW, OLD, replaced, type Starter } from './images.ts'
 import { type Lab, until } from './lab.ts'
+import { tryUpgrade } from './upgrade.ts'
 
 export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
   const operator = await lab.operator()
@@ -28,22 +29,37 @@ export async function tryKubernetes(lab: Lab, images: Images): Promise<void> {
   const podOn = (node: string) =>
     field(`pods --field-selector spec.nodeName=${node}`, '.items[0].metadata.name')
   const rolledOut = () => operator.run(KUBECTL.wait)
+  const meshIn = (pod: string) => (args: string) => operator.run(`kubectl exec ${pod} -- mesh ${args}`)
+  const check = (image: string) => operator.run(KUBECTL.check.replace(NEW, image))
+  const copyManifests = ({ image, code }: Starter) =>
+    operator.write('kubernetes.yaml', replaced(shipped('deploy/kubernetes.yaml', code), OLD, image))
 
-  for (const file of ['kubernetes.yaml', 'check-pod.json']) operator.write(file, shipped(`deploy/${file}`))
+  copyManifests(images.former)
+  operator.write('check-pod.json', shipped('deploy/check-pod.json'))
   await operator.run(KUBECTL.makeSecret)
-  await operator.run(KUBECTL.deploy)
+  await operator.run(KUBECTL.storeSecrets)
+  await operator.run(KUBECTL.apply)
   await rolledOut()
   const site = new Site(operator, `http://${await field('service web', '.spec.clusterIP')}`)
   await site.untilServed()
   report('ok     three pods form a cluster')
-  const lastingPod = await podOn(first.name)
-  const mesh = (args: string) => operator.run(`kubectl exec ${lastingPod} -- mesh ${args}`)
+  const mesh = meshIn(await podOn(first.name))
+
+  await tryUpgrade(site, images, {
+    peers: ['mesh-0', 'mesh-1', 'mesh-2'].map(meshIn),
+    check: ({ image }) => check(image),
+    async rollOut(starter) {
+      copyManifests(starter)
+      await operator.run(KUBECTL.apply)
+      await rolledOut()
+    },
+  })
 
   const printed = operator.start('dash', `sleep infinity | ${KUBECTL.dash}`)
   operator.start('port-forward', KUBECTL.forward)
   await expectDashboard(operator, printed)
 
-  await expectReleaseCheck((image) => operator.run(KUBECTL.check.replace(NEW, image)))
+  await expectReleaseCheck(check)
 
   await site.planned('a rollout of a new page and a new class', async () => {
     await operator.run(KUBECTL.rollOut)

@@ -1,15 +1,16 @@
-// `node visitors.ts <origin> <file>`: uses the starter until the file exists, and then prints a `Tally` as JSON.
+// `node visitors.ts <origin> <file> <folder of a release>…`: uses the starter until the file exists, and then prints a `Tally` as JSON.
 // The visitors are as plain as curl and a browser. They repeat nothing, since a retry would hide a request that has failed.
-// A third of the calls, and the pages that stay open, use our client, on both of its transports.
+// A third of the calls, and the pages that stay open, use the clients of those releases, on both transports.
 
 import { randomUUID } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { Agent, type IncomingMessage, request } from 'node:http'
+import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ClientError, createClient } from '../../node/web/client/index.ts'
+import type * as Client from '../../node/web/client/index.ts'
 import type { gateway } from '../../starter/mesh.ts'
-import { NEW_METHOD, NEW_TEXT } from './images.ts'
+import { NEW_METHOD, NEW_TEXT, versionIn } from './images.ts'
 
 /** What one kind of visitor has seen. `second`: when a request began. */
 export interface Experience {
@@ -34,7 +35,7 @@ const CALLS_PER_CLIENT_CALL = 3
 const VISITORS = 40
 /** Enough for each peer to have one, most likely. */
 const OPEN_PAGES = 9
-/** The same for each transport. */
+/** The same for each transport and release. */
 const CALLING_CLIENTS = 12
 const BOARDS_AT_ONCE = 20
 /** Fewer than a board keeps, so that each call can be looked up in the end. */
@@ -42,19 +43,25 @@ const NOTES_PER_BOARD = 50
 /** Longer than the gateway waits for an actor. */
 const TIMEOUT_MS = 40_000
 
-const [origin, stopFile] = process.argv.slice(2)
+const [origin, stopFile, ...releases] = process.argv.slice(2)
+const libraries: readonly (typeof Client)[] = await Promise.all(
+  releases.map((folder) => import(join(folder, 'node/web/client/index.ts'))),
+)
 const run = randomUUID()
 const start = performance.now()
 /** With a timeout, the agent heeds the server's `Keep-Alive` header. */
 const keptAlive = new Agent({ keepAlive: true, timeout: TIMEOUT_MS })
 
-const clients = Array.from({ length: CALLING_CLIENTS }, (_, n) =>
-  createClient<typeof gateway>({
+const clients = Array.from({ length: CALLING_CLIENTS }, (_, n) => {
+  const release = Math.floor(n / 2) % releases.length
+  const isHttp = n % 2 === 1
+  const client = libraries[release]!.createClient<typeof gateway>({
     url: `${origin}/mesh`,
     token: `visitor-${n}`,
-    ...(n % 2 === 1 && { transport: 'http' }),
-  }),
-)
+    ...(isHttp && { transport: 'http' }),
+  })
+  return { client, name: `client ${n} of ${versionIn(releases[release]!)}${isHttp ? ' on HTTP' : ''}` }
+})
 
 const noExperience = (): Experience => ({ requests: 0, failures: [], longest: { ms: 0, second: 0 } })
 const seen = { plain: noExperience(), client: noExperience() }
@@ -73,7 +80,8 @@ async function noted<Answer>(
   try {
     return await ask()
   } catch (error) {
-    const why = error instanceof ClientError ? error.code : (error as Error).message
+    const { code, message, cause } = error as Client.ClientError
+    const why = experience === seen.client ? `${code}${cause ? `, after ${cause}` : ''}` : message
     experience.failures.push({ why: `${what}: ${why}`, second })
     return undefined
   } finally {
@@ -118,8 +126,9 @@ async function addNote(n: number): Promise<void> {
   boards.set(board, notes)
   const text = `note ${n}`
   if (n % CALLS_PER_CLIENT_CALL === 0) {
-    const ref = clients[(n / CALLS_PER_CLIENT_CALL) % CALLING_CLIENTS]!.actor('Board', board)
-    notes.set(text, await noted(seen.client, 'add', () => ref.with({ timeoutMs: TIMEOUT_MS }).add(text)))
+    const { client, name } = clients[(n / CALLS_PER_CLIENT_CALL) % CALLING_CLIENTS]!
+    const ref = client.actor('Board', board).with({ timeoutMs: TIMEOUT_MS })
+    notes.set(text, await noted(seen.client, name, () => ref.add(text)))
   } else {
     const answer = await send(n % VISITORS, `/mesh/Board/${board}/add`, [text])
     notes.set(text, answer && Number(answer))
@@ -141,14 +150,14 @@ async function loadPage(n: number): Promise<void> {
 }
 
 /** Watches like the starter's page, and resolves when it shows the note with the text `run`. */
-async function keepPageOpen(): Promise<void> {
-  const client = createClient<typeof gateway>({ url: `${origin}/mesh` })
+async function keepPageOpen(n: number): Promise<void> {
+  const client = libraries[n % libraries.length]!.createClient<typeof gateway>({ url: `${origin}/mesh` })
   for await (const { notes } of client.actor('Board', 'ideas').watch.view())
     if (notes.some(({ text }) => text === run)) break
   client.close()
 }
 
-const openPages = Promise.all(Array.from({ length: OPEN_PAGES }, keepPageOpen))
+const openPages = Promise.all(Array.from({ length: OPEN_PAGES }, (_, n) => keepPageOpen(n)))
 const requests: Promise<void>[] = []
 let calls = 0
 let pageLoads = 0

@@ -22,9 +22,20 @@ const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'act
 const run = promisify(execFile)
 
 /** The folder of a release, with its dependencies. Rejects if git lacks the commit, as in a shallow clone. */
-export async function installed(release: Release): Promise<string> {
+export function installed(release: Release): Promise<string> {
+  // 0.1 bundled its libraries, so they are among its devDependencies.
+  const dev = release === '0.1' ? '--include=dev' : '--omit=dev'
+  return cached(release, commits[release], [dev, '--ignore-scripts'])
+}
+
+/** Like `installed`, but with the release's tools, its own Node and its dist/, so that it can pack itself. */
+export function built(release: Release): Promise<string> {
+  return cached(release, `${commits[release]}-built`, ['--include=dev'])
+}
+
+async function cached(release: Release, name: string, npmFlags: readonly string[]): Promise<string> {
   const commit = commits[release]
-  const folder = join(CACHE, commit)
+  const folder = join(CACHE, name)
   if (existsSync(folder)) return folder
   await mkdir(CACHE, { recursive: true })
   const begun = await mkdtemp(`${folder}.`)
@@ -35,9 +46,7 @@ export async function installed(release: Release): Promise<string> {
     })
     await run('tar', ['-xf', tar], { cwd: begun })
     await rm(tar)
-    // 0.1 bundled its libraries, so they are among its devDependencies.
-    const dev = release === '0.1' ? '--include=dev' : '--omit=dev'
-    await run('npm', ['ci', dev, '--ignore-scripts', '--no-audit', '--no-fund'], { cwd: begun })
+    await run('npm', ['ci', ...npmFlags, '--no-audit', '--no-fund'], { cwd: begun })
     // Another file of tests may have installed the same release meanwhile.
     await rename(begun, folder).catch((error: unknown) => existsSync(folder) || Promise.reject(error))
     return folder
