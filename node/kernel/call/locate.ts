@@ -41,10 +41,15 @@ export function locate(mesh: MeshHandle, key: ActorKey): ActorLocation {
 export const isQueuedForRoom = (mesh: MeshHandle, shard: ShardEntry | undefined): boolean =>
   shard !== undefined && awaitsRoom(registryOf(mesh), shard) && missingRegistryReplicas(mesh).length === 0
 
-export function notConnected(mesh: MeshHandle, owner: BootId): string {
-  const why = `its host ${knownNames(mesh)(peerOfBoot(owner))} is not connected`
+export const notConnected = (mesh: MeshHandle, owner: BootId): string =>
+  withMajority(mesh, `its host ${knownNames(mesh)(peerOfBoot(owner))} is not connected`, 'recover it')
+
+export const notPlaced = (mesh: MeshHandle): string =>
+  withMajority(mesh, 'the head has not placed it', 'do that')
+
+function withMajority(mesh: MeshHandle, why: string, task: string): string {
   if (missingRegistryReplicas(mesh).length === 0) return why
-  return `${why}, and the registry has no majority to recover it; "mesh status" says which peers to start`
+  return `${why}, and the registry has no majority to ${task}; "mesh status" says which peers to start`
 }
 
 /** Has the head place shards that no call has used yet, and keeps the calls that wait for their first owners in order. */

@@ -78,7 +78,7 @@ import { type CallServices, frameOf, type OutgoingCallInit } from './call-init.t
 import type { CallIdentity } from './call-numbers.ts'
 import type { AnswerListener } from './exchange.ts'
 import { withExecuted } from './executed.ts'
-import { isQueuedForRoom, locate, notConnected } from './locate.ts'
+import { isQueuedForRoom, locate, notConnected, notPlaced } from './locate.ts'
 import { DEFAULT_TIMEOUT_MS, POLL_MS } from './long-calls.ts'
 import { Outage, PAUSE_MOST_MS, postponedFor, REFUSAL_PAUSE_MS } from './retries.ts'
 import { noteExists } from './target.ts'
@@ -625,18 +625,16 @@ export class OutgoingCall implements AwaitedCall, AnswerListener {
 
   /** The shard has never been used, so asks the head to place it. */
   async #awaitOwner(): Promise<void> {
-    const { unused, clock } = this.#services
+    const { unused, clock, mesh } = this.#services
     const { target, method, mustExist } = this.#init
     const before = this.#attempt
     this.#stopAwaitingOwner = unused.wait(this.to, () => this.#sendAtOnce())
     const placed = unused.place(target, mustExist ? undefined : method)
     // A newer call may send this call meanwhile [first-calls-keep-order]. Then `#attempt` has changed, and `placed` is ignored.
-    const why = await within(clock, placed, this.#deadline - clock.now(), 'the head has not placed it').catch(
-      (error) => {
-        this.isFinal = this.#attempt === before && hasCode(error, 'NOT_FOUND')
-        if (this.#attempt === before) throw error
-      },
-    )
+    const why = await within(clock, placed, this.#deadline - clock.now(), notPlaced(mesh)).catch((error) => {
+      this.isFinal = this.#attempt === before && hasCode(error, 'NOT_FOUND')
+      if (this.#attempt === before) throw error
+    })
     if (why && this.#attempt === before) await this.#unavailable(why)
   }
 

@@ -173,4 +173,6 @@ export class Subscriptions {
 }
 
 const closed = (): Error =>
-  new MeshError('MESH_UNAVAILABLE', 'this node was closed. Watch through another one', { executed: 'no' })
+  new MeshError('MESH_UNAVAILABLE', 'this node was closed. Watch again once a new one runs', {
+    executed: 'no',
+  })

@@ -4,19 +4,23 @@ import { expect, test } from 'vitest'
 import { runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 
-class Counter extends Actor {}
+class Counter extends Actor {
+  count(): void {}
+}
 
-test('a backup and the list of pools fail after half a minute', async () => {
+test('a backup, the list of pools and a first call fail after half a minute', async () => {
   const mesh = runtimeMesh()
   for (const name of 'abc') await mesh.add(name, [Counter])
   await mesh.clock.run(10_000)
   mesh.crash('b')
   mesh.crash('c')
   const { past, pools } = mesh.node('a').runtime
+  await mesh.clock.run(5000)
+  const call = mesh.node('a').runtime.ref(Counter, 'new').count()
   const errors: Error[] = []
-  for (const work of [past.backups.send(async () => {}, {}), pools.list()])
+  for (const work of [past.backups.send(async () => {}, {}), pools.list(), call])
     work.catch((error) => errors.push(error))
   await mesh.clock.run(35_000)
-  expect(errors).toMatchObject([{ code: 'MESH_UNAVAILABLE' }, { code: 'MESH_UNAVAILABLE' }])
+  expect(errors.map(String)).toEqual(Array(3).fill(expect.stringContaining('"mesh status"')))
   expect(errors.join()).not.toContain('allowPartial')
 })
