@@ -99,6 +99,11 @@ class Campaign extends PoolWorker {
   }
 }
 
+/** Its `work` may write, so each input has a stored assignment. */
+class BilledCampaign extends Campaign {
+  static readonly options = { methods: { work: { read: false } } }
+}
+
 /** Restores a backup with work of every kind, and lets a test act during the pause. */
 class Restore extends AppRun {
   readonly #whilePaused: (run: Restore) => Promise<void>
@@ -127,7 +132,7 @@ class Restore extends AppRun {
   protected appFor(): App {
     const cron = (calendar: string) => ({ cron: calendar, timeZone: 'UTC', actor: 'Mailer', method: 'poll' })
     return {
-      types: { Mailer, Account, Listener, Campaign },
+      types: { Mailer, Account, Listener, Campaign, BilledCampaign },
       jobs: { often: cron('* * * * *'), yearly: cron('0 0 1 7 *') },
     }
   }
@@ -278,8 +283,10 @@ test.each([
 )
 
 class RestoreWithPool extends Restore {
+  type = 'Campaign'
+
   protected override async beforeBackup(): Promise<void> {
-    await this.ask(({ pools }) => pools.submit('Campaign', 'old', ['ada', 'bob'], { workers: 1 }))
+    await this.ask(({ pools }) => pools.submit(this.type, 'old', ['ada', 'bob'], { workers: 1 }))
   }
 }
 
@@ -296,4 +303,14 @@ test("[restored-job-waits]: a pool's job from the backup says why it waits, and 
     })
   }).play()
   expect(happened.toSorted()).toEqual([...OVERDUE, 'mail to ada', 'mail to bob'].toSorted())
+})
+
+test('[restored-job-waits]: an input that a worker had at the backup waits too', async () => {
+  const run = new RestoreWithPool(1, async () => {
+    const progress = await run.ask(async ({ pools }) => (await pools.job('old')).progress())
+    expect(outside).toEqual([])
+    expect(progress).toMatchObject({ done: 0, running: 0, waitsFor: 'workers' })
+  })
+  run.type = 'BilledCampaign'
+  expect((await run.play()).toSorted()).toEqual([...OVERDUE, 'mail to ada', 'mail to bob'].toSorted())
 })

@@ -10,7 +10,7 @@
 // moments [result-counts-once].
 //
 // - [restored-job-waits] While a restored mesh is paused, a job from its backup gives out no input, because `work` may have effects
-//   outside [paused-mesh-begins-nothing]. Its stored assignments wait like other sends. A job that begins during the
+//   outside [paused-mesh-begins-nothing]. Its stored assignments wait too. A job that begins during the
 //   pause runs like any call, or a `map` on a staging copy would hang.
 
 import { setMaxListeners } from 'node:events'
@@ -109,6 +109,8 @@ class Dispatcher {
   readonly #lanes = new Map<number, Lane>()
   readonly #cancelled = new AbortController()
   readonly #ended = new AbortController()
+  /** Resolves at the first look that finds no pause [restored-job-waits]. */
+  readonly #unpaused = Promise.withResolvers<void>()
   readonly #reportSoon: Debounce
   readonly #lookAgain: Debounce
   #outcomes = new Outcomes()
@@ -144,7 +146,8 @@ class Dispatcher {
       isCareful: () => services.clock.now() < carefulUntil,
       changed,
     }
-    for (const [worker, assignment] of assignments) this.#follow(this.#lane(worker).resume({ ...assignment }))
+    for (const [worker, assignment] of assignments)
+      this.#follow(this.#lane(worker).resume({ ...assignment }, this.#unpaused.promise))
   }
 
   get isBusy(): boolean {
@@ -167,6 +170,7 @@ class Dispatcher {
     const { workers } = state.plan
     const isPaused = this.#isPaused
     if (isPaused) this.#lookAgain.ask()
+    else this.#unpaused.resolve()
     for (let worker = 0; worker < workers && !isPaused && this.#needsWorkers; worker++) {
       const lane = this.#lane(worker)
       if (lane.isFree) this.#follow(lane.start((size) => this.#take(size, workers)))

@@ -119,11 +119,11 @@ export class Lane {
     })
   }
 
-  /** Goes on with an assignment that an earlier dispatcher has stored. */
-  resume(assignment: Assignment): Promise<void> {
+  /** Goes on with an assignment that an earlier dispatcher has stored, once `mayBegin` has resolved. */
+  resume(assignment: Assignment, mayBegin: Promise<void>): Promise<void> {
     const item = this.#parts.backlog.takeAssigned(assignment.index)
     this.assignment = assignment
-    return this.#occupied(() => this.#runAssignment(item, assignment, true))
+    return this.#occupied(() => mayBegin.then(() => this.#runAssignment(item, assignment, true)))
   }
 
   /** Fails an input that has ended a peer. False if no peer has named the input for this worker [culprit-ends-one-host]. */
