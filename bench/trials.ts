@@ -12,7 +12,7 @@
 //   node bench/trials.ts soak --minutes 60 --actors 100000 --rate 300 --times 10
 //                                                     everything at once, with so many deployments and faults: is it right, and level?
 //   node bench/trials.ts uptime --minutes 60          the same without restarts: does a process leak?
-//   node bench/trials.ts month --times 35 --first 1   the same stories for so many days of virtual time, from that seed
+//   node bench/trials.ts month --times 42 --first 1   the same stories for so many days of virtual time, from that seed
 //   node bench/trials.ts calm-month --only 'rooms|members'
 //                                                     the same without restarts; all four take --only for some of soak/stories.ts
 //   node bench/trials.ts crowd --minutes 60 --memory 512 --only deploy
@@ -51,8 +51,8 @@ const TRIALS: Readonly<Record<string, Entry>> = {
   'rude-user': { peers: 3, minutes: 1, actors: 200, run: rudeUser },
   scenarios: { peers: 5, run: scenarios },
   soak: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: soak },
-  month: { peers: 3, times: 35, run: month },
-  'calm-month': { peers: 3, times: 35, run: calmMonth },
+  month: { peers: 3, times: 42, run: month },
+  'calm-month': { peers: 3, times: 42, run: calmMonth },
   uptime: { peers: 3, times: 10, minutes: 60, actors: 100_000, run: uptime },
 }
 

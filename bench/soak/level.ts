@@ -23,11 +23,28 @@ const judge =
     return { isLevel, text: `${isLevel ? 'level' : 'RISING'}: ${values.join(' ')} (${why})` }
   }
 
-/** For a size: the rise of a line that is fitted through the second half by least squares, against its mean. */
-export const trend = judge('trend', (half) => {
-  const offsets = half.map((_, n) => n - (half.length - 1) / 2)
-  const slope = mean(offsets.map((x, n) => x * half[n]!)) / mean(offsets.map((x) => x * x))
-  return (slope * (half.length - 1)) / mean(half)
+/** The rise of a line that is fitted by least squares, against the mean, and the standard error of that rise. */
+function lineThrough(values: readonly number[]): { readonly rise: number; readonly error: number } {
+  const { length } = values
+  const middle = mean(values)
+  const offsets = values.map((_, n) => n - (length - 1) / 2)
+  const spread = mean(offsets.map((x) => x * x))
+  const slope = mean(offsets.map((x, n) => x * values[n]!)) / spread
+  const scatter = mean(offsets.map((x, n) => (values[n]! - middle - slope * x) ** 2))
+  const scale = middle === 0 ? 0 : (length - 1) / middle
+  return { rise: slope * scale, error: Math.sqrt(scatter / spread / (length - 2)) * scale }
+}
+
+/** For a size: the rise of the second half. */
+export const trend = judge('trend', (half) => lineThrough(half).rise)
+
+/** Chance explains a rise of this many standard errors. */
+const CHANCE = 3
+
+/** For a size after its warm-up: the part of its rise that its ups and downs do not explain. The steadier, the less passes. */
+export const drift = judge('drift', (second, first) => {
+  const { rise, error } = lineThrough([...first, ...second])
+  return rise - CHANCE * error
 })
 
 /** For a size that each compaction resets. Its trend would only show where the last compaction fell. A leak raises the peaks. */

@@ -1,10 +1,10 @@
 // All that can grow in a test mesh. Sizes of peers are those of the largest.
 
-import { getHeapStatistics } from 'node:v8'
+import { getHeapSpaceStatistics } from 'node:v8'
 import type { MemoryObjects } from '../../checkpoint/archive/object-store.ts'
+import { readHeader } from '../../checkpoint/records/records.ts'
 import type { RegistryTable } from '../../mesh/registry/state.ts'
 import { encodeRegistry } from '../../mesh/registry/state.ts'
-import { registryCodec } from '../../node/net/transport/codec.ts'
 import { collectGarbage } from '../../node/ports/heap.ts'
 import type { HarnessedMesh } from '../../testnet/in-process/create.ts'
 import { rowsOf, type SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -13,27 +13,42 @@ import type { Row } from './level.ts'
 const kibOf = (pieces: Iterable<Uint8Array>): number =>
   Iterator.from(pieces).reduce((sum, { length }) => sum + length, 0) / 1024
 
-/** Without the lists of reports and of deleted senders. Each has a limit, which takes longer than a month to reach. */
+/** As JSON in which each number has one digit, because epochs and other counters get longer with time. */
 function registryKiB({ driver }: SimPeer): number {
-  const { reports, endedSenders, ...rest } = encodeRegistry(driver.registry as RegistryTable) as Record<
-    string,
-    unknown
-  >
-  return kibOf([registryCodec.encode(rest)])
+  const table = encodeRegistry(driver.registry as RegistryTable)
+  return JSON.stringify(table, (_, value) => (typeof value === 'number' ? 0 : value)).length / 1024
+}
+
+const spaceKiB = (name: string): number =>
+  getHeapSpaceStatistics().find(({ space_name }) => space_name === name)!.space_used_size / 1024
+
+/** The newest snapshot of each actor, with its tables and tombstones. A leak shows here, where no compaction hides it. */
+function snapshotsKiB({ disk, driver }: SimPeer): number {
+  const snapshots = [...driver.registry!.journals.keys()]
+    .flatMap((key) => disk.writtenLogs.get(key) ?? [])
+    .flatMap(({ block }) => readHeader(block))
+    .filter(({ kind }) => kind !== 'delta')
+    .sort((a, b) => a.at - b.at)
+  const newest = new Map(snapshots.map(({ actor, length }) => [actor, length]))
+  return newest.values().reduce((sum, length) => sum + length, 0) / 1024
 }
 
 export async function sizesOf(mesh: HarnessedMesh, archive: MemoryObjects): Promise<Row> {
   const peers = mesh.peers.map((n) => mesh.simulated(n))
   const most = (sizeOf: (peer: SimPeer) => number): number => Math.max(...peers.map(sizeOf))
   collectGarbage()
-  const heapMiB = getHeapStatistics().used_heap_size / 2 ** 20
+  // Without the spaces for compiled code, which grow for as long as V8 finds further functions to optimize.
+  const heapKiB = spaceKiB('old_space')
+  const largeObjectsKiB = spaceKiB('large_object_space')
   const rows = await Promise.all(peers.map((peer) => rowsOf(peer).count('', '\uffff')))
   return {
-    heapMiB,
+    heapKiB,
+    largeObjectsKiB,
     timers: mesh.timers,
     storedKiB: most(({ disk }) =>
       kibOf(disk.writtenLogs.values().flatMap((log) => log.map(({ block }) => block))),
     ),
+    snapshotsKiB: most(snapshotsKiB),
     hardStateKiB: most(({ disk }) => JSON.stringify(disk.durableHardState).length / 1024),
     retainedObjects: most(({ retained }) => retained.objects.size),
     registryKiB: most(registryKiB),
@@ -41,7 +56,6 @@ export async function sizesOf(mesh: HarnessedMesh, archive: MemoryObjects): Prom
     logs: most(({ disk }) => disk.writtenLogs.size),
     rows: Math.max(...rows),
     archiveKiB: kibOf(archive.objects.values()),
-    // Manifests go in batches of 256, which takes longer than the retention here.
-    archiveObjects: [...archive.objects.keys()].filter((name) => !name.includes('/manifests/')).length,
+    archiveObjects: archive.objects.size,
   }
 }

@@ -1,123 +1,22 @@
-// The stories of the soak for five weeks of virtual time, on a test mesh with an archive. Each day has one fault or deployment,
-// and prints a row. It passes if nothing has failed, and sizes have stopped growing, although they need two weeks for that:
-// idempotency keys and history expire after a day, erasures and the archive take a week, and a deleted name stays for two.
+// Six weeks of virtual time (../soak/days.ts), in a thread whose code has small bounds (../soak/small-bounds.ts).
 // A restart hides what a peer leaks, so `calm-month` is the same trial without the faults and deployments.
 
-import { MemoryObjects } from '../../checkpoint/archive/object-store.ts'
-import { DAY_MS } from '../../node/api/archive.ts'
-import { verifyObjects } from '../../node/modules/past/index.ts'
-import { type HarnessedMesh, startTestMesh } from '../../testnet/in-process/create.ts'
-import { seededRandom } from '../../testnet/random.ts'
-import { actors } from '../soak/actors.ts'
-import { checkArchive } from '../soak/archive.ts'
-import { peaks, type Row, Rows } from '../soak/level.ts'
-import { Stories } from '../soak/stories.ts'
-import { sizesOf } from '../soak/virtual-sizes.ts'
-import { type Outcome, round, type Trial } from './trial.ts'
+import { once } from 'node:events'
+import { Worker } from 'node:worker_threads'
+import type { Days } from '../soak/days.ts'
+import type { Outcome, Trial } from './trial.ts'
 
-/** These are not judged. Then steady growth raises the peaks of the last two weeks by two thirds over those of the two before. */
-const FIRST_DAYS = 7
-const BURSTS_A_DAY = 2
-/** Runs of each story that begin together. */
-const BURST = 4
-/** Of each type. The registry grows until all are in use, which would take months with the default and so few actors. */
-const SHARDS = 16
-
-/** Most sizes fall at each weekly erasure. Most of the heap is code, so a small rise is much. */
-const JUDGES = {
-  heapMiB: peaks(0.05),
-  timers: peaks(0.25),
-  storedKiB: peaks(0.25),
-  hardStateKiB: peaks(0.25),
-  retainedObjects: peaks(0.5),
-  registryKiB: peaks(0.25),
-  journals: peaks(0.5),
-  logs: peaks(0.5),
-  rows: peaks(0.25),
-  archiveKiB: peaks(0.25),
-  archiveObjects: peaks(0.25),
-}
-
-type Fault = (mesh: HarnessedMesh) => Promise<void>
-
-/** The head, or else the other peer with the most shards. */
-function peerThat(mesh: HarnessedMesh, isHead: boolean): number {
-  const shardsOf = (n: number): number => {
-    const { registry, boot } = mesh.simulated(n).driver
-    return [...registry!.shards.values()].filter(({ owner }) => owner === boot).length
-  }
-  const peers = mesh.peers.filter((n) => mesh.simulated(n).driver.isHead === isHead)
-  return peers.toSorted((a, b) => shardsOf(b) - shardsOf(a))[0]!
-}
-
-const crash =
-  (isHead: boolean): Fault =>
-  async (mesh) => {
-    const peer = peerThat(mesh, isHead)
-    await mesh.crash(peer)
-    await mesh.restart(peer)
-  }
-
-const cutOff =
-  (isHead: boolean): Fault =>
-  async (mesh) => {
-    await mesh.partition(peerThat(mesh, isHead))
-    await mesh.heal()
-  }
-
-const deploy: Fault = (mesh) => mesh.deploy()
-
-/** One for each day of a week, so that weeks can be compared. */
-const FAULTS = [crash(false), deploy, cutOff(true), crash(true), deploy, cutOff(false), deploy]
-
-export const month = (trial: Trial): Promise<Outcome> => run(trial, FAULTS)
-export const calmMonth = (trial: Trial): Promise<Outcome> => run(trial, [])
-
-async function run(
-  { times: days, first: seed, only, say }: Trial,
-  faults: readonly Fault[],
-): Promise<Outcome> {
-  const archive = new MemoryObjects()
-  const now = Date.UTC(2026, 0, 1)
-  const harness = { archive: { objects: archive }, settings: { shards: SHARDS } }
-  await using mesh = await startTestMesh({ actors, seed, now, log: say }, harness)
-  const stories = new Stories({
-    node: mesh.node,
-    now: () => mesh.now,
-    sleep: (ms) => mesh.advance(ms),
-    only,
-    longestMs: 2 * DAY_MS,
-    stepMs: DAY_MS / BURSTS_A_DAY,
-    until: now + days * DAY_MS,
-    random: seededRandom(seed),
-    say,
+async function run({ times, first, only, say }: Trial, hasFaults: boolean): Promise<Outcome> {
+  const workerData: Days = { times, first, only, hasFaults }
+  const thread = new Worker(new URL('../soak/small-bounds.ts', import.meta.url), { workerData })
+  let outcome: Outcome = { ok: false }
+  thread.on('message', (message: string | Outcome) => {
+    if (typeof message === 'string') say(message)
+    else outcome = message
   })
-
-  async function day(fault: Fault | undefined): Promise<Row> {
-    const began = mesh.now
-    const { user, system } = process.cpuUsage()
-    for (let burst = 0; burst < BURSTS_A_DAY; burst++) {
-      for (let n = 0; n < BURST; n++) stories.begin()
-      if (burst === 0) await fault?.(mesh)
-      await mesh.advance(DAY_MS / BURSTS_A_DAY)
-    }
-    await verifyObjects(archive, undefined)
-      .then((verified) => checkArchive(verified, mesh.peer(0), began))
-      .catch(stories.report)
-    const used = process.cpuUsage({ user, system })
-    const { failed, wrong } = stories.endPeriod()
-    return { failed, wrong, cpuS: (used.user + used.system) / 1e6, ...(await sizesOf(mesh, archive)) }
-  }
-
-  const rows = new Rows('day', say)
-  for (let n = 0; n < days; n++) rows.add(await day(faults[n % faults.length]))
-  await stories.finish()
-  const levels = rows.judge(JUDGES, FIRST_DAYS)
-  return {
-    ok: levels.isLevel && stories.faults.failed + stories.faults.wrong === 0,
-    days: round((mesh.now - now) / DAY_MS),
-    ...stories.done,
-    ...stories.faults,
-    ...levels,
-  }
+  await once(thread, 'exit')
+  return outcome
 }
+
+export const month = (trial: Trial): Promise<Outcome> => run(trial, true)
+export const calmMonth = (trial: Trial): Promise<Outcome> => run(trial, false)

@@ -15,3 +15,10 @@ test('a report about many shards names those that were not recovered', () => {
   expect(table.reports[0]?.shards[0]).toEqual({ ...shards[299], detail: '' })
   expect(table.reports[0]?.more).toBe(200)
 })
+
+test('only the newest reports are kept', () => {
+  const table = emptyRegistry(logKey('log'))
+  for (let at = 0; at < 60; at++)
+    addReport(table, { kind: 'lost', at, boot: bootId(peerId('a'), '1'), cause: '' }, [])
+  expect(table.reports.map(({ at }) => at)).toEqual(Array.from({ length: 50 }, (_, n) => 10 + n))
+})
