@@ -4,6 +4,7 @@ import { StringDecoder } from 'node:string_decoder'
 import { commandLine } from '../node/api/command-line.ts'
 import type { ExportEnd } from '../node/modules/queries/index.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
+import { isOfOldNode } from './helpers/backup-files.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { InterruptedError, sayIncomplete, UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
@@ -67,6 +68,10 @@ Without --follow, all states are of one moment, with every call that was answere
         .control(dataDir)
         .exportType({ type: argument(run, 0), after, follow }, write, over.signal)
     } catch (error) {
+      if (isOfOldNode(error))
+        throw new UsageError(
+          'the node runs an older release, which cannot export one moment. Give the --data-dir of a peer that is upgraded, or add --follow for the change feed',
+        )
       throw follow ? withWayOn(error, last === undefined ? after : cursorOf(last)) : error
     } finally {
       await written.finally(forget)
