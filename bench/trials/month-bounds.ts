@@ -30,5 +30,5 @@ registerHooks({
   },
 })
 
-const { runDays } = await import('./days.ts')
+const { runDays } = await import('./month-days.ts')
 parentPort!.postMessage(await runDays(workerData, (line) => parentPort!.postMessage(line)))

@@ -1,17 +1,17 @@
 // The stories of the soak on virtual time, on a test mesh with an archive. Each day has one fault or deployment, and prints a row.
-// The run passes if nothing has failed, and all sizes have stopped growing. ../trials/month.ts starts it.
+// The run passes if nothing has failed, and all sizes have stopped growing. month.ts starts it.
 
 import { MemoryObjects } from '../../checkpoint/archive/object-store.ts'
 import { DAY_MS } from '../../node/api/archive.ts'
 import { verifyObjects } from '../../node/modules/past/index.ts'
 import { type HarnessedMesh, startTestMesh } from '../../testnet/in-process/create.ts'
 import { seededRandom } from '../../testnet/random.ts'
-import { type Outcome, round, type Trial } from '../trials/trial.ts'
-import { actors } from './actors.ts'
-import { checkArchive } from './archive.ts'
-import { drift, type Row, Rows } from './level.ts'
-import { Stories } from './stories.ts'
-import { sizesOf } from './virtual-sizes.ts'
+import { actors } from '../soak/actors.ts'
+import { checkArchive } from '../soak/archive.ts'
+import { drift, type Row, Rows } from '../soak/level.ts'
+import { Stories } from '../soak/stories.ts'
+import { sizesOf } from '../soak/virtual-sizes.ts'
+import { type Outcome, round, type Trial } from './trial.ts'
 
 /**
  * These are not judged: idempotency keys and history expire after a day, erasures and the archive take a week, and a deleted
