@@ -78,6 +78,8 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
   await site.untilServed()
   report('ok     three machines form a cluster')
 
+  // Before the load, as production.md says: Caddy closes its visitors' idle connections, whichever Caddyfile it has.
+  await reloadProxy(caddyfileOf(images.present))
   await tryUpgrade(site, images, {
     peers: servers.map(meshOn),
     async check(starter) {
@@ -85,7 +87,6 @@ export async function tryDocker(lab: Lab, images: Images): Promise<void> {
       return inApp(first, COMPOSE.check)
     },
     async rollOut(starter) {
-      await reloadProxy(caddyfileOf(starter))
       for (const server of servers) {
         await copyStarter(server, starter)
         await up(server)
