@@ -52,7 +52,8 @@ async function onMesh(mesh: Mesh, name: string, training: Training): Promise<Rou
   const result = train(`${name}-killed`)
   while (stepsIn(trace).length <= FATAL_STEP) await Promise.race([result, sleep(POLL_MS)])
   const pid = stepsIn(trace)[0]![1]
-  const victim = mesh.hosts.findIndex((host) => host.pid === pid)
+  const host = await mesh.client.run('hostOf', { type: 'Trainer', name: `${name}-killed` })
+  const victim = Number(host.replace('host-', ''))
   const killedAt = Date.now()
   await mesh.hosts[victim]!.kill()
   assert.equal(await result, plain.sum)

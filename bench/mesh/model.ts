@@ -18,8 +18,16 @@ export class Model extends Actor {
     this.state.weights = new Float64Array(bytes / Float64Array.BYTES_PER_ELEMENT)
   }
 
+  train(steps: number, pauseMs: number): Promise<readonly number[]> {
+    return this.#train(steps, pauseMs)
+  }
+
+  trainRelaxed(steps: number, pauseMs: number): Promise<readonly number[]> {
+    return this.#train(steps, pauseMs)
+  }
+
   /** Returns the time from each checkpoint to the next run. A step idles for `pauseMs`, as if it computed on a GPU. */
-  async train(steps: number, pauseMs: number): Promise<readonly number[]> {
+  async #train(steps: number, pauseMs: number): Promise<readonly number[]> {
     if (this.#checkpointAt !== undefined) this.#waitsMs.push(performance.now() - this.#checkpointAt)
     this.#checkpointAt = undefined
     if (steps === 0) return this.#waitsMs.splice(0)
@@ -27,10 +35,6 @@ export class Model extends Actor {
     randomize(this.state.weights)
     this.#checkpointAt = performance.now()
     return this.checkpoint(steps - 1, pauseMs)
-  }
-
-  trainRelaxed(steps: number, pauseMs: number): Promise<readonly number[]> {
-    return this.train(steps, pauseMs)
   }
 
   sum(): number {
