@@ -108,7 +108,8 @@ export type ToWorker =
       readonly t: 'changed'
       /** About the size of the encoded state. */
       readonly bytes: number
-      readonly patches: Bytes
+      /** A number names the run whose checkpoint has made the patch [checkpoint-crosses-once]. */
+      readonly patches: Bytes | number
     }
   /** The result of a request, if it has one. */
   | { readonly t: 'answer'; readonly call: number; readonly value: Uint8Array | undefined }

@@ -135,6 +135,8 @@ class WorkerExecutor implements Executor {
   /** By run, the records of the latest writes [late-call-awaits-record]. */
   readonly #records = new Map<number, PendingRecord>()
   #initial: Bytes = new Uint8Array()
+  /** The patch that the worker has kept, and its run [checkpoint-crosses-once]. */
+  #checkpoint: { readonly run: number; readonly patches: Bytes } | undefined
   /** Settles when the worker has made the object, or has given it a state. */
   #objectReady: PromiseWithResolvers<void> | undefined
   /** The number of runs that may hold up reads. */
@@ -270,8 +272,10 @@ class WorkerExecutor implements Executor {
   }
 
   changed(version: StateVersion, encoded: Bytes): void {
-    const endLoan = isRope(encoded) ? lend(encoded) : undefined // [lent-bytes-stay]
-    this.#post({ t: 'changed', bytes: version.bytes, patches: encoded }, endLoan)
+    const run = this.#checkpoint?.patches === encoded ? this.#checkpoint.run : undefined
+    this.#checkpoint = undefined
+    const endLoan = run === undefined && isRope(encoded) ? lend(encoded) : undefined // [lent-bytes-stay]
+    this.#post({ t: 'changed', bytes: version.bytes, patches: run ?? encoded }, endLoan)
     this.#reader?.changed(version, encoded)
   }
 
@@ -501,6 +505,8 @@ class WorkerExecutor implements Executor {
   #returned(run: number, outcome: MethodOutcome): void {
     const patches = 'patches' in outcome ? outcome.patches : undefined
     if (patches === undefined || !isRope(patches)) return this.#done(run, outcome)
+    const isCheckpoint = 'checkpoint' in outcome && outcome.checkpoint !== undefined
+    if (isCheckpoint && run > (this.#checkpoint?.run ?? 0)) this.#checkpoint = { run, patches }
     const { makeRef, pause } = this.#settings
     inSlices(decodingPatch(patches, makeRef), pause).then(
       () => this.#done(run, outcome),

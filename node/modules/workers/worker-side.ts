@@ -1,14 +1,18 @@
 // The worker's side of an executor. Runs methods for the peer, on the states that it gets from there
 // [states-in-commit-order].
+//
+// - [checkpoint-crosses-once] The worker keeps the large patch of its newest checkpoint, and the peer only names it when it has the
+//   record. The way back would take longest just then, while the peer sends those bytes to the replicas.
 
 import { free, freeScratch, hasOwnBuffer } from '../../../checkpoint/owned-bytes.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
-import { type Bytes, isRope } from '../../../checkpoint/records/rope.ts'
+import { type Bytes, isRope, type Rope } from '../../../checkpoint/records/rope.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import { share, spend } from '../../../checkpoint/shared-buffers.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import type { ActorClasses, ActorContext, AnyActor } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Services } from '../../api/services.ts'
@@ -63,6 +67,8 @@ export class WorkerSide {
   /** The runs that are methods of workflows. */
   readonly #workflows = new Set<number>()
   #pieces: Builder | undefined
+  /** Until the next change [checkpoint-crosses-once]. */
+  #checkpoint: { readonly run: number; readonly patches: Rope } | undefined
   #copies = new StateCopies({})
   /** About the size of the newest state. */
   #bytes = 0
@@ -174,13 +180,21 @@ export class WorkerSide {
   }
 
   #changed(change: ToWorker & { readonly t: 'changed' }): void {
-    this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
-    if (!isRope(change.patches)) free(change.patches) // The state has taken the arrays of a rope.
+    const patches = typeof change.patches === 'number' ? this.#patchOf(change.patches) : change.patches
+    this.#checkpoint = undefined
+    this.#copies.apply(patches, this.#peer.makeRef, change.bytes)
+    if (!isRope(patches)) free(patches) // The state has taken the arrays of a rope.
     this.#bytes = change.bytes
     this.#spare?.end()
     this.#spare = undefined
     this.#executor.changed(this.#version())
-    collectIfHuge(change.patches.length) // The arrays that the patch has replaced.
+    collectIfHuge(patches.length) // The arrays that the patch has replaced.
+  }
+
+  #patchOf(run: number): Rope {
+    const kept = this.#checkpoint
+    invariant(kept?.run === run, '[checkpoint-crosses-once]: the peer names only the newest checkpoint')
+    return kept.patches
   }
 
   #version(): StateVersion {
@@ -322,8 +336,9 @@ export class WorkerSide {
     const { result, patches } = outcome
     this.#spendCopied(share(result))
     if (patches === undefined) return
-    if (isRope(patches)) for (const leaf of patches.leaves) free(leaf)
-    else freeScratch(patches)
+    if (!isRope(patches)) freeScratch(patches)
+    else if (outcome.checkpoint && run > (this.#checkpoint?.run ?? 0)) this.#checkpoint = { run, patches }
+    else for (const leaf of patches.leaves) free(leaf)
   }
 }
 
