@@ -4,7 +4,7 @@
 export const EXCUSES = {
   relaxed: 'Relaxed durability can lose the last answered calls',
   'deleted target': 'Those that fail lose their arguments, and cannot be retried',
-  'only the caller is told': 'If a deletion or an error ends a half-done call, only its caller is told',
+  'only the caller is told': 'If a half-done call fails, only its caller is told',
   'first arguments': 'A nested call with its own key keeps its first arguments',
   'other arguments': 'so it outlasts a retry, unless those arguments change',
   'key of app and method': 'between a keyed call of the app and one of a method',
