@@ -1,16 +1,17 @@
 // `mesh upgrade`: shows how far an upgrade of actor-mesh has got, and finalizes it.
 
+import { MeshError } from '../node/api/errors.ts'
 import type { UpgradeStatus } from '../node/api/upgrade.ts'
 import type { CommandRun, CommandSpec } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
-import { UsageError } from './helpers/errors.ts'
 import { facts } from './helpers/output.ts'
 import { upgradeFacts } from './helpers/upgrade-text.ts'
 
 async function upgradeOf(run: CommandRun): Promise<UpgradeStatus> {
   const { upgrade, meshId } = await run.services.control(run.options().dataDir).send('GET /v1/status')
   if (upgrade !== undefined) return upgrade
-  throw new UsageError(
+  throw new MeshError(
+    'MESH_UNAVAILABLE',
     meshId === ''
       ? 'the running node has not reached its mesh yet. Try again when it has'
       : 'the running node has not caught up with its mesh yet, or still runs actor-mesh 0.6. Try again once it runs this release',

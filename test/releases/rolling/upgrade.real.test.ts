@@ -72,7 +72,10 @@ test('a mesh of the last release goes up, back, up, and is finalized, without a 
   await mesh.startCalls()
   const closePage = openPage(mesh)
   expect((await command('status')).code).toBe(0)
-  expect((await command('upgrade', 'finalize', '--yes')).text).toContain('still runs actor-mesh 0.6')
+  expect(await command('upgrade', 'finalize', '--yes')).toEqual({
+    code: 10,
+    text: expect.stringContaining('still runs actor-mesh 0.6'),
+  })
 
   // Up. The new b2 attaches to the old b, and then takes its directory over.
   await mesh.replace('a', 'leaves')
