@@ -474,7 +474,9 @@ test('a class that does not fit its shards fails a restart, and the advice works
   const changed = { dataDir: first.dataDir, actors: { Counter: Dedicated } }
   await first.actor(Counter, 'x').increment(1)
   await first[CLOSE]()
-  expect((await fails(changed)).message).toContain('mesh actors delete --all Counter')
+  expect((await fails(changed)).message).toMatch(
+    /the type Counter .* "mesh actors delete --all" for that type/,
+  )
   const bare = await start({ ...changed, actors: {} })
   await vi.waitFor(() => bare.admin.actors.deleteAll('Counter'), 10_000)
   await bare[CLOSE]()

@@ -333,7 +333,7 @@ const dialFailure = (error: unknown): string => {
     if (text.includes('No transport available')) return NO_TRANSPORT
     if (text.includes('ECONNREFUSED')) return 'connection refused'
     if (/EHOSTUNREACH|ENETUNREACH/.test(text)) return 'the network knows no way there'
-    if (/remote identity key/.test(text)) return ANOTHER_PEER
+    if (/does not match expected remote peer/.test(text)) return ANOTHER_PEER
     if (/newline|message length|handshake stage/.test(text)) return SOMETHING_ELSE
     if (/ECONNRESET|Unexpected EOF/.test(text)) return 'the connection was closed at once'
     if (/ENOTFOUND|EAI_AGAIN/.test(text)) return 'unknown host'
