@@ -47,7 +47,6 @@ class Shelf extends Actor {
 
 async function serve(budget: GatewayOptions['budget'] = {}) {
   const mesh = await createTestMesh({ actors: { Shelf }, peers: 3 })
-  const errors: unknown[] = []
   const gateway = createGateway(mesh.node, {
     budget,
     user: () => ({ id: 'ada' }),
@@ -62,7 +61,7 @@ async function serve(budget: GatewayOptions['budget'] = {}) {
         },
       }),
     }),
-    onError: (error) => errors.push(error),
+    onError: () => {},
   })
   onTestFinished(() => gateway.close().then(() => mesh.close()))
   const status = async (path: string, init: RequestInit) =>
@@ -82,7 +81,7 @@ async function serve(budget: GatewayOptions['budget'] = {}) {
       else if (events === ':\n\n') break
     return false
   }
-  return { mesh, errors, call, rests }
+  return { mesh, call, rests }
 }
 
 test('with the default budget, a user makes hundreds of changes in a row that each start a workflow', async () => {
@@ -97,16 +96,16 @@ test('with the default budget, a user makes hundreds of changes in a row that ea
 })
 
 test.each([
-  ['rows', 10_001, '10000 entries'],
-  ['large rows', 400, '6291456 bytes'],
-  ['sends', 10_001, '10000 undelivered sends'],
-  ['alarms', 1001, '1000 alarms'],
-  ['workflows', 101, '100 open or failed workflows'],
-])('a change with too many %s is refused, and leaves nothing behind', async (kind, count, limit) => {
-  const { mesh, errors, call } = await serve()
+  ['rows', 10_001, 413, '10000 entries'],
+  ['large rows', 400, 413, '6291456 bytes'],
+  ['sends', 10_001, 507, '10000 undelivered sends'],
+  ['alarms', 1001, 507, '1000 alarms'],
+  ['workflows', 101, 507, '100 open or failed workflows'],
+])('a change with too many %s is refused, and leaves nothing behind', async (kind, count, status, limit) => {
+  const { mesh, call } = await serve()
   expect(await call('a/change')).toBe(200)
-  expect(await call('a/flood', kind, count)).toBeGreaterThanOrEqual(400)
-  expect(String(errors)).toContain(limit)
+  expect(await call('a/flood', kind, count)).toBe(status)
+  await expect(mesh.node.actor(Shelf, 'a').flood(kind, count)).rejects.toThrow(limit)
   await mesh.advance(2 * HOUR)
   await mesh.settle()
   const [flooded, other] = await mesh.node.states(Shelf, ['a', 'other'])
