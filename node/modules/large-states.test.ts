@@ -162,7 +162,8 @@ test('an import and a restore give an actor a huge state', async () => {
 test('[write-by-mesh-version]: no owner gets a ticket while it may run 0.6', async () => {
   const { mesh, runtime } = await stage({})
   const { parts } = runtime
-  const older = { ...parts, mesh: { ...parts.mesh, registry: { ...mesh.registry, version: FIRST_VERSION } } }
+  const registry = { ...mesh.registry, version: FIRST_VERSION }
+  const older = { ...parts, mesh: { ...parts.mesh, registry, catchUp: async () => {} } }
   const sent = toSend({ state: { text: textOf(MAX_BYTES) }, version: 0, fields: [] })
   const replaced = replaceState(older, runtime.target(Page, 'a'), IMPORT, sent)
   await expect(replaced).rejects.toThrow('Run "mesh upgrade finalize"')

@@ -25,6 +25,7 @@ export async function replaceState(
 ): Promise<unknown> {
   const args = ropeOf(encodeInPieces([sent], PIECE_BYTES))
   if (args.length <= limits.maxBytes) return client.call(target, method, [sent], { maxRetries: -1 }, 'system')
+  await mesh.catchUp() // A peer that has just started does not know the version yet.
   if (registryOf(mesh).version < TICKETS_VERSION)
     throw new MeshError(
       'TOO_LARGE',

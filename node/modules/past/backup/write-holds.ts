@@ -77,6 +77,7 @@ export class WriteHolds {
 
 /** Resolves with the function that ends the hold. Hosts of 0.6 do not know the request. */
 export async function holdWrites({ mesh, clock }: PastParts, span: NameSpan): Promise<() => Promise<void>> {
+  await mesh.catchUp() // A peer that has just started knows neither the version nor who is to be told.
   if (registryOf(mesh).version === FIRST_VERSION) return async () => {}
   const by = `${mesh.boot} ${mesh.stamps.pass()}`
   // Also the peers without a shard of the type, because they get one after a crash.
