@@ -16,8 +16,12 @@ it('knows the result of a dial of a missing peer: nobody, another peer or anothe
   await new Promise<void>((resolve) => mail.listen(0, '127.0.0.1', resolve))
   onTestFinished(() => void mail.close())
   const { port } = mail.address() as AddressInfo
+  const gone = createServer()
+  await new Promise<void>((resolve) => gone.listen(0, '127.0.0.1', resolve))
+  const closed = (gone.address() as AddressInfo).port
+  await new Promise((resolve) => gone.close(resolve))
   const places = [
-    ['/ip4/127.0.0.1/tcp/1', /^127\.0\.0\.1:1: connection refused$/],
+    [`/ip4/127.0.0.1/tcp/${closed}`, new RegExp(`^127\\.0\\.0\\.1:${closed}: connection refused$`)],
     [c.addresses[0]?.replace(/\/p2p\/.*/, '') ?? '', /: another peer listens there$/],
     [`/ip4/127.0.0.1/tcp/${port}`, /: something else than actor-mesh listens there$/],
   ] as const
