@@ -8,6 +8,9 @@ export type Work = (probe: Probe) => unknown
 /** The work of each scene by its title. The peer fills it. */
 export const WORKS = new Map<string, Work>()
 
+/** Memory that the mesh knows nothing about. Not in a field, because a full heap puts idle actors to sleep, which frees those. */
+const BALLAST: number[][] = []
+
 const READ = { read: true } as const
 
 export class Probe extends Actor<{ value: unknown; entries: { key: string | number; value?: unknown }[] }> {
@@ -25,7 +28,6 @@ export class Probe extends Actor<{ value: unknown; entries: { key: string | numb
   }
   static readonly indexes = { all: index((state: Probe['state']) => state.entries) }
   override state = { value: undefined as unknown, entries: [] as { key: string | number; value?: unknown }[] }
-  kept: number[][] = []
 
   run(title: string): unknown {
     return WORKS.get(title)!(this)
@@ -53,9 +55,9 @@ export class Probe extends Actor<{ value: unknown; entries: { key: string | numb
   rows(count: number): object[] {
     return Array(count).fill({})
   }
-  /** Memory that the mesh knows nothing about. */
-  keepInField(mib: number): void {
-    this.kept = Array.from({ length: mib }, () => Array(2 ** 17).fill(0.5))
+  keepInApp(mib: number): void {
+    BALLAST.length = 0
+    while (BALLAST.length < mib) BALLAST.push(Array(2 ** 17).fill(0.5))
   }
   refuse(_value: unknown): never {
     throw new Error('refused')

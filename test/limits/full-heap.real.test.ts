@@ -11,7 +11,7 @@ afterAll(() => peer.close())
 
 const post = (method: string, ...args: string[]) =>
   overHttp(peer.url, { type: 'Probe', name: 'a', method, args })
-const keep = (mib: number) => peer.mesh('call', 'Probe/a', 'keepInField', `${mib}`)
+const keep = (mib: number) => peer.mesh('call', 'Probe/a', 'keepInApp', `${mib}`)
 const manyObjects = `[${Array(300_000).fill('{}')}]`
 
 test('large requests, results and watches are refused while the heap is full, and small ones pass', async () => {
