@@ -122,3 +122,48 @@ test.for(['an alarm', 'a step'] as const)(
     expect(await deadLetters.list()).toEqual([])
   },
 )
+
+class SlowTeller extends Actor {
+  override state = { isDebited: false }
+  byAlarm() {
+    this.schedule.after(0, this.transfer)
+  }
+  async byOwnSend() {
+    await this.context.actor(SlowTeller, this.context.name).send.transfer()
+  }
+  async transfer() {
+    if (this.state.isDebited) await world.between()
+    else await this.context.actor(Book, 'main').add('debit')
+    this.state.isDebited = true
+    return this.checkpoint()
+  }
+}
+
+const STARTS_OF_ROUNDS = {
+  'an alarm': (mesh) => mesh.actor(SlowTeller, 'one').byAlarm(),
+  'a send to itself': (mesh) => mesh.actor(SlowTeller, 'one').byOwnSend(),
+  'a send of the app': (mesh) => mesh.actor(SlowTeller, 'one').send.transfer(),
+} satisfies Record<string, (mesh: TestMesh) => Promise<unknown>>
+
+test.for(
+  Object.entries(STARTS_OF_ROUNDS).flatMap((start) =>
+    [false, true].map((force) => [...start, force] as const),
+  ),
+)(
+  '[deletion-reports-half-done]: %s whose writes lie before its checkpoint leaves one dead letter (%$)',
+  async ([, start, force]) => {
+    const mesh = await createTestMesh({ actors: { SlowTeller, Book }, peers: 1, log: () => {} })
+    onTestFinished(() => mesh.close())
+    const round = Promise.withResolvers<void>()
+    world.between = () => round.promise
+    await start(mesh)
+    await mesh.advance('1s')
+    const deletion = mesh.node.deleteActor(SlowTeller, 'one', { force })
+    await mesh.advance('1s')
+    round.resolve()
+    await deletion
+    await mesh.advance('5m')
+    expect(await mesh.actor(Book, 'main').lines()).toEqual(['debit'])
+    expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ name: 'one', method: 'transfer' }])
+  },
+)

@@ -53,7 +53,7 @@ export function endHalfDoneWork(actor: ActorEntry, log: ActorLog, services: Host
     const error = toFrame(new MeshError('AMBIGUOUS_RERUN', message, { executed: 'unknown' }))
     // The checkpoints go with the actor, so a retry repeats all that the call has done before them.
     const writes = joinWrites(progress && [`${actor.key}.${method}`], writesIn(taskQueue.trail(n)))
-    const letter = n > 0 && mayEndUnheard(actor, taskQueue, entry, services) && letterNameOf(id, actor)
+    const letter = mayEndUnheard(actor, taskQueue, entry, services) && letterNameOf(id, actor)
     const answer: ErrorAnswer = { kind: 'error', error, ...(writes && { writes }), ...(letter && { letter }) }
     const call = { ...finalErrorIdOf(waiter.id), lowWaterMarks: { own: 0, all: 0 }, result: encode(answer) }
     const until = expiryOf(key, services.clock.wall())
