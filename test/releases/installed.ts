@@ -6,12 +6,15 @@ import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import present from '../../package.json' with { type: 'json' }
 import commits from './commits.json' with { type: 'json' }
 
 export type Release = keyof typeof commits
 
-/** The newest release, beside which the present code must run. */
-export const LAST_RELEASE = Object.keys(commits).at(-1) as Release
+/** The release before the one in package.json. The present code must run beside it. */
+export const LAST_RELEASE = Object.keys(commits).findLast(
+  (release) => !present.version.startsWith(`${release}.`),
+) as Release
 
 /** The folder of the present code, laid out like that of a release. */
 export const PRESENT = join(import.meta.dirname, '../..')

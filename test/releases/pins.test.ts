@@ -13,7 +13,10 @@ import { POOLS } from './pins/pools.ts'
 import { RECORD_FORMATS } from './pins/records.ts'
 
 /** For each release, how many lines there were, and their digest. A release adds its own, and changes none. */
-const RELEASED = [{ release: '0.6', lines: 802, digest: 'WKUBaMxJs3RQ7f4jDK5jrWG7nrShNd39U83DFcWlEIY' }]
+const RELEASED = [
+  { release: '0.6', lines: 802, digest: 'WKUBaMxJs3RQ7f4jDK5jrWG7nrShNd39U83DFcWlEIY' },
+  { release: '0.7', lines: 896, digest: 'g8DaEuwRcFb41pZEFfsO5IgxcLH5rFSk9b5MRMVIjL4' },
+]
 
 const FORMATS: Formats = { ...MESSAGES, ...RECORD_FORMATS, ...FILES, ...HASHES, ...POOLS }
 const PINS = readPins()
