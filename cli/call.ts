@@ -11,6 +11,7 @@ import { advised, type NextStep, stepsText } from './helpers/advice.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { InterruptedError, viewError } from './helpers/errors.ts'
 import { waitFor, withInterrupt } from './helpers/interrupts.ts'
+import { withMajorityNotes } from './helpers/majority-notes.ts'
 import { wrap } from './helpers/output.ts'
 import { parseActor, parseArgument } from './helpers/parse.ts'
 import { parseDuration } from './helpers/parse-time.ts'
@@ -161,5 +162,7 @@ function watchCall(run: CommandRun, control: ControlClient, call: Call): Promise
     run.io.out(`${JSON.stringify(run.options().json ? { result } : result)}\n`)
     return run.io.flushed()
   }
-  return withInterrupt(run, (interrupt) => control.follow('POST /v1/call/watch', call, write, interrupt))
+  return withInterrupt(run, (interrupt) =>
+    withMajorityNotes(run, control, control.follow('POST /v1/call/watch', call, write, interrupt)),
+  )
 }

@@ -9,6 +9,7 @@ import { argument, type CommandRun, type CommandSpec, type CommonOptions } from 
 import { InterruptedError, sayIncomplete, UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
+import { withMajorityNotes } from './helpers/majority-notes.ts'
 import { count, wrap } from './helpers/output.ts'
 import { parseActor } from './helpers/parse.ts'
 
@@ -64,9 +65,9 @@ Without --follow, all states are of one moment, with every call that was answere
     }
     let end: ExportEnd | undefined
     try {
-      end = await run.services
-        .control(dataDir)
-        .exportType({ type: argument(run, 0), after, follow }, write, over.signal)
+      const control = run.services.control(dataDir)
+      const lines = control.exportType({ type: argument(run, 0), after, follow }, write, over.signal)
+      end = await (follow ? withMajorityNotes(run, control, lines) : lines)
     } catch (error) {
       if (isOfOldNode(error))
         throw new UsageError(
