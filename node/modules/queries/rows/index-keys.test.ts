@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { KeyPart } from '../../../api/indexes.ts'
-import { sortable } from './index-keys.ts'
+import { MOST_CHARACTERS, partsIn, sortable } from './index-keys.ts'
 
 const text = fc.string({
   unit: fc.constantFrom('\0', '\x01', '\x02', 'a', '~', '\uffff', '😀'),
@@ -38,6 +38,20 @@ test('texts sort like their keys, and begin alike only if those do', async () =>
       [['a'], ['a\0']],
     ],
   })
+})
+
+test('a text gives back the parts of its key, also strings that look like escapes', async () => {
+  const holds = (parts: string[]): void => {
+    expect(partsIn(sortable(parts, 'a key'))).toEqual(parts)
+  }
+  await fc.assert(fc.property(fc.array(text, { maxLength: 3 }), holds), { numRuns: 3000 })
+})
+
+test.each(['\0', '\x01'])('%j counts twice towards the limit, and the error says so', (character) => {
+  const longest = character.repeat((MOST_CHARACTERS - 2) / 2)
+  expect(sortable(longest, 'the key')).toHaveLength(MOST_CHARACTERS)
+  expect(() => sortable([1, longest], 'the key')).toThrow('\\0 and \\x01 count twice')
+  expect(() => sortable('\x02'.repeat(MOST_CHARACTERS), 'the key')).toThrow('a date 17. Shorten')
 })
 
 test.each([[undefined], [Number.NaN], [new Date('')], [{}], [[[1]]], [1n]])(

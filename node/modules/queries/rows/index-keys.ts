@@ -18,13 +18,17 @@ export function sortable(key: unknown, what: string): string {
   let text = ''
   for (const part of partsOf(key)) {
     text += sortablePart(part, what)
-    if (text.length > MOST_CHARACTERS)
-      throw new MeshError(
-        'TOO_LARGE',
-        `${what} has more than ${MOST_CHARACTERS} characters, where a string counts 2 more than its length, and a number or a date 17. Shorten long strings with slice`,
-      )
+    if (text.length > MOST_CHARACTERS) throw tooLong(text, what)
   }
   return text
+}
+
+function tooLong(text: string, what: string): MeshError<'TOO_LARGE'> {
+  const aboutEscapes = text.includes('\x01') ? ' The characters \\0 and \\x01 count twice.' : ''
+  return new MeshError(
+    'TOO_LARGE',
+    `${what} has more than ${MOST_CHARACTERS} characters, where a string counts 2 more than its length, and a number or a date 17.${aboutEscapes} Shorten long strings with slice`,
+  )
 }
 
 /** The sortable texts of all prefixes of a key, from the empty one to the whole key. */
