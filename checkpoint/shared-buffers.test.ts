@@ -18,5 +18,5 @@ test.for([100_000, 2_000_000])('[call-holds-its-bytes] kept bytes outlast their 
   const args = share(new Uint8Array(length).fill(7))
   const stored = kept(args)
   spend(args)
-  expect(stored.at(length - 1)).toBe(7)
+  expect(stored[length - 1]).toBe(7)
 })

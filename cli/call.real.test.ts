@@ -50,9 +50,9 @@ test('Ctrl-C cancels a call, and advises commands that are safe to paste', async
   const call = start('call', `Climber/${name}`, 'climb', '1e9')
   await expect.poll(() => node.actor(Climber, name).height(), SOON).toBeGreaterThan(0)
   call.signal()
+  await expect.poll(() => isRunning(name), SOON).toBe(false)
   expect(await call.exit).toBe(130)
   expect(call.err()).toContain('.climb is cancelled, but may have taken effect')
-  await expect.poll(() => isRunning(name), SOON).toBe(false)
   const advice = call.err().split('\n')[1]
   const words = execFileSync('sh', ['-c', `mesh() { printf '%s\\n' "$@"; }; ${advice}`], { encoding: 'utf8' })
   expect(words).toBe(`explain\nClimber/${name}\n`)

@@ -243,12 +243,13 @@ test('[moves-are-suggestions] a worker without checkpoints moves between two cal
   await start(1)
   const [long, inRounds] = [namesOf('long', 2), namesOf('w', 2)]
   watch(all(long, 'step', HOUR_MS))
+  // Each call outlasts the patience of an ordinary move.
   const rounds = (async () => {
-    for (let round = 0; round < 5; round++) await all(inRounds, 'step', 14_000)
+    for (let round = 0; round < 5; round++) await all(inRounds, 'step', 40_000)
   })()
   await at.mesh.clock.run(1000)
   await at.mesh.start(at.mesh.name(1))
-  await at.mesh.await(rounds, 120_000)
+  await at.mesh.await(rounds, 240_000)
   expect([onEach(long), onEach(inRounds)]).toEqual([
     [2, 0],
     [0, 2],

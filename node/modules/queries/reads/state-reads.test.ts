@@ -96,6 +96,8 @@ test('[states-are-fresh]: an owner that was replaced without knowing it gives no
   const { mesh, moveTo, states } = await stage(1)
   await moveTo('a', 't0')
   await mesh.await(states(Ticket, ['t0']))
+  await mesh.clock.run(3000) // An owner that is still busy with the move could not answer without the others.
+  await mesh.await(states(Ticket, ['t0']))
   mesh.abandon('a')
   await mesh.untilTrue(() => !['a', ''].includes(mesh.hostOf('Ticket/t0')))
   await mesh.await(mesh.node('b').runtime.ref(Ticket, 't0').set({ at: 7 }))
