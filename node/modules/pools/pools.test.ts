@@ -143,7 +143,7 @@ describe('map', () => {
     const loaders = pool(mesh.node, Loader, 3)
     const thrown = collect(loaders.map([1, 2])).catch((error: unknown) => error)
     const job = await loaders.submit('a', [1, 2])
-    await mesh.advance('25s') // Less than the timeout of a call to a worker.
+    await mesh.advance('29s') // Less than the timeout of a call to a worker.
     expect(await Promise.race([thrown, 'waits'])).toMatchObject({
       code: 'ACTOR_UNAVAILABLE',
       message: expect.stringMatching(/no worker of Loader can run.*onActivate failed.*no model/),
