@@ -78,7 +78,9 @@ export class CallWarnings {
     )
       return this.#tooLong(longest, waiting)
     if (isStarting === true && waitingMs > READY_MS) {
-      const problem = this.#actors.host.problemOf(actor) || 'its constructor or onActivate has not returned'
+      const problem =
+        this.#actors.host.problemOf(actor) ||
+        'its constructor or onActivate has not returned, or its state is still being read'
       return notReady(actor, waiting, waitingMs, problem)
     }
     return waiting >= CROWD && waitingMs > CROWD_MS ? crowded(actor, waiting, waitingMs, longest) : undefined

@@ -253,7 +253,9 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
   }
   if (waiting > 0 && waitingMs >= LONG_MS)
     return calls?.isStarting === true
-      ? no(`${key} is being loaded: its constructor or onActivate has not returned.${crowd}`)
+      ? no(
+          `${key} is being loaded: its constructor or onActivate has not returned, or its state is still being read.${crowd}`,
+        )
       : no(
           `${key} is busy with many short calls.${crowd}`,
           'Call it less often, or divide its work among more actors.',
