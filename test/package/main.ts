@@ -31,6 +31,11 @@ function pack(path: string): string {
 
 async function work(tarballs: Tarballs): Promise<void> {
   for (let setup = waiting.shift(); setup !== undefined; setup = waiting.shift()) {
+    const lacking = setup.lacks?.()
+    if (lacking !== undefined) {
+      process.stdout.write(`skipped ${setup.name}: it needs ${lacking}\n`)
+      continue
+    }
     const project = mkdtempSync(join(folder, 'trial-'))
     const error = await attempt(setup, tarballs, project).catch((error: Error) => error)
     rmSync(project, { recursive: true, maxRetries: 5 })
