@@ -162,7 +162,7 @@ test.for(
     await mesh.advance('1s')
     round.resolve()
     await deletion
-    await mesh.advance('5m')
+    await mesh.advance('30s')
     expect(await mesh.actor(Book, 'main').lines()).toEqual(['debit'])
     expect(await mesh.node.admin.deadLetters.list()).toMatchObject([{ name: 'one', method: 'transfer' }])
   },
