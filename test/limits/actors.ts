@@ -8,7 +8,7 @@ export type Work = (probe: Probe) => unknown
 /** The work of each scene by its title. The peer fills it. */
 export const WORKS = new Map<string, Work>()
 
-/** Memory that the mesh knows nothing about. Not in a field, because a full heap puts idle actors to sleep, which frees those. */
+/** Memory that the mesh knows nothing about. A full heap puts idle actors to sleep, so a field of an actor would be freed. */
 const BALLAST: number[][] = []
 
 const READ = { read: true } as const

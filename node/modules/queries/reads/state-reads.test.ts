@@ -96,7 +96,7 @@ test('[states-are-fresh]: an owner that was replaced without knowing it gives no
   const { mesh, moveTo, states } = await stage(1)
   await moveTo('a', 't0')
   await mesh.await(states(Ticket, ['t0']))
-  await mesh.clock.run(3000) // An owner that is still busy with the move could not answer without the others.
+  await mesh.clock.run(3000) // Right after the move, the isolated owner gives no state at all, stale or fresh.
   await mesh.await(states(Ticket, ['t0']))
   mesh.abandon('a')
   await mesh.untilTrue(() => !['a', ''].includes(mesh.hostOf('Ticket/t0')))
