@@ -59,6 +59,14 @@ class Other extends Worker {
 class Bounded extends Worker {
   static override readonly options: ActorOptions = { ...Worker.options, resources: { cpu: 1 } }
 }
+/** A read creates no actor, so the registry counts none. */
+class Reader extends Worker {
+  static override readonly options: ActorOptions = { ...Worker.options, methods: { look: { read: true } } }
+
+  look(): number {
+    return this.state.step
+  }
+}
 class Unisolated extends Worker {
   static override readonly options: ActorOptions = { isolation: undefined }
 }
@@ -109,6 +117,16 @@ test.each([
     expect([onEach(EIGHT), moves(EIGHT)]).toEqual([[2, 2, 2, 2], 0])
   },
 )
+
+test('workers that have only been read so far count, so the next ones begin on other peers', async () => {
+  await start(4, { types: [Reader, Other] })
+  for (const name of EIGHT) {
+    await at.mesh.await(send(name, 'look'))
+    await at.mesh.clock.run(8000)
+  }
+  await at.mesh.await(all(EIGHT, 'step', 8000))
+  expect([onEach(EIGHT), moves(EIGHT)]).toEqual([[2, 2, 2, 2], 0])
+})
 
 test('a controller that only waits takes no core from its workers', async () => {
   await start(4)

@@ -14,11 +14,12 @@ import type { AlikeActors, Segment, ShardEntry, Shards } from './types.ts'
 export const MAX_NOTICES = 16
 
 export function occupantOf(shard: ShardEntry): Occupant {
-  const { key, options, vacancy, busyThreads = 0 } = shard
+  const { key, options, vacancy, census, busyThreads = 0 } = shard
   const { placement, isolated } = options
   const type = typeOfActor(key)
   if (vacancy) return { type } // [vacant-shard-holds-nothing]
-  const hasWorkers = isolated && busyThreads + sizeOf(shard) > 0
+  // Reads create no actor, and so no census, but they run in workers too.
+  const hasWorkers = isolated && (census === undefined || busyThreads + sizeOf(shard) > 0)
   return { type, ...(placement && { placement }), ...(hasWorkers && { busyThreads }) }
 }
 
