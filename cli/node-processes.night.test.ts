@@ -120,7 +120,7 @@ test.each([
 
 test('a holder that freezes during its start is replaced', async () => {
   const run = start(['--busy-timeout', '5s'])
-  await vi.waitFor(async () => expect(await lastHolderOf(run.dataDir)).toBeDefined(), {
+  await vi.waitFor(async () => expect((await lastHolderOf(run.dataDir))?.pid).toBeDefined(), {
     ...PATIENT,
     interval: 5,
   })
