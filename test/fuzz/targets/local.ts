@@ -15,8 +15,9 @@ import { type Targets, target } from '../target.ts'
 
 const node = new FakeNode(mkdtempSync(join(tmpdir(), 'node-')))
 node.onCall = (_type, _name, _method, args) => args
-for (const method of ['withdraw', 'rotateSecret', 'expel', 'setRole'])
+for (const method of ['withdraw', 'rotateSecret', 'expel', 'setRole', 'remove'])
   Reflect.set(node.admin.members, method, () => ({}))
+Reflect.set(node.admin, 'backup', () => ({}))
 await startControlServer(node)
 
 /** Has the fields of all requests. */
