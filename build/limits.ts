@@ -1,7 +1,7 @@
 // The limits that an app can run into, for docs/reference/options-and-errors.md. Each number is the constant itself.
 // test/limits/scenes.ts passes each of them, so a new row needs a scene there.
 
-import { MAX_DEPTH, MAX_HOLES } from '../checkpoint/records/checked.ts'
+import { MAX_DEPTH, MAX_HOLES, MAX_REPEATED } from '../checkpoint/records/checked.ts'
 import { MAX_NAME } from '../node/api/unfit-values.ts'
 import { MAX_KEY_LENGTH } from '../node/kernel/call/keys.ts'
 import { GRACE_MS } from '../node/kernel/call/nested-calls.ts'
@@ -48,6 +48,7 @@ export const LIMITS = {
   'one request of the command line': size(MAX_BODY_BYTES),
   'the depth of a value': `${MAX_DEPTH} levels, and ${GATEWAY_DEPTH} from a gateway's client`,
   'holes in one list': count(MAX_HOLES),
+  'repeats of objects in one value': `at least ${count(MAX_REPEATED)}`,
   "BigInts in one message of a gateway's client": `${count(MAX_BIG)}, with ${count(MAX_BIG)} digits each`,
   'the state of one actor': "[a share](../guide/state.md#limits) of its smallest host's memory",
   'an idempotency key': `${count(MAX_KEY_LENGTH)} characters, and ${MAX_KEY} from a gateway's client`,

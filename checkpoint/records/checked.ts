@@ -51,7 +51,7 @@ export const listWithHoles = (holes: number): string =>
  * An object that is used in several places is written out in each, so a few levels that each use the next level twice make
  * gigabytes. This limits how many containers may be repeats.
  */
-const MAX_REPEATED = 1_000_000
+export const MAX_REPEATED = 1_000_000
 
 /**
  * The largest encoded size of a number. The estimate sizes the encoder's buffer: a buffer that is too short is copied, and a

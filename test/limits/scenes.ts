@@ -50,8 +50,8 @@ export const text = (length: number): string => 'x'.repeat(length)
 export const deepJson = (levels: number): string => '['.repeat(levels) + ']'.repeat(levels)
 /** More levels than the stack has room for. */
 const deep = (): unknown => JSON.parse(deepJson(20_000))
-/** Small for the method and as bytes, but 180 MB for whoever decodes it. */
-const emptyRows = (): object[] => Array(3_000_000).fill({})
+/** Small for the method and as bytes, but heavy for whoever decodes it. More rows would be too many repeats. */
+const equalRows = (): object[] => Array(1_900_000).fill({ x: 0, y: 0 })
 const times = <Made>(count: number, make: (n: number) => Made): Made[] =>
   Array.from({ length: count }, (_, n) => make(n))
 
@@ -173,12 +173,12 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
     ),
   ],
   'the objects in a result, a watch or a read of states': [
-    inMethod('a heavy result', 'TOO_LARGE', emptyRows, {
+    inMethod('a heavy result', 'TOO_LARGE', equalRows, {
       ...SLOW,
       executed: 'unknown',
       says: 'this peer allows',
     }),
-    inWatch('a heavy value of a watch', 'TOO_LARGE', emptyRows, { ...SLOW, says: 'this peer allows' }),
+    inWatch('a heavy value of a watch', 'TOO_LARGE', equalRows, { ...SLOW, says: 'this peer allows' }),
   ],
   'one request of the command line': [
     asked('a large request', 'TOO_LARGE', () => ({ method: 'take', args: [`"${text(17 * MIB)}"`] }), {
@@ -217,6 +217,9 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
   ],
   'holes in one list': [
     inMethod('many holes', 'UNSERIALISABLE_STATE', (probe) => probe.store(new Array(10_001))),
+  ],
+  'repeats of objects in one value': [
+    inMethod('many repeats', 'UNSERIALISABLE_STATE', () => Array(3_000_000).fill({}), SLOW),
   ],
   "BigInts in one message of a gateway's client": [
     asked('a long BigInt', 'TOO_LARGE', () => ({ method: 'take', args: ['9'.repeat(1001)] }), {
@@ -429,6 +432,7 @@ export const SCENES: Readonly<Record<keyof typeof LIMITS, readonly [Scene, ...Sc
       ...SLOW,
       async prepare(node) {
         const watches = times(10_000, (n) => node.actor(Probe, 'watched').watch.read(n))
+        for (const watch of watches) watch.subscribe(() => {}) // Without a listener, its host forgets a watch.
         await Promise.all(watches.map((watch) => watch.fresh()))
         return () => watches.map((watch) => watch.close())
       },
