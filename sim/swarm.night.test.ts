@@ -27,7 +27,7 @@ async function run(
 }
 
 test(`${SEEDS} seeds of random faults: nothing acknowledged is lost or applied twice, and the mesh heals`, {
-  timeout: 600_000,
+  timeout: SEEDS * 20_000, // A seed takes about five seconds if it has a core to itself.
 }, async () => {
   const report = await run(Array.from({ length: SEEDS }, (_, index) => FIRST + index))
   expect(report.kinds).toBeGreaterThan(25)

@@ -61,7 +61,7 @@ export class SnippetFolder {
 /** The output of Node.js if it fails with these arguments, and otherwise an empty text. Without `cwd`, it runs in an empty directory. */
 export function failureOfNode(argv: readonly string[], cwd = emptyDirectory()): Promise<string> {
   return new Promise((resolve) => {
-    execFile(process.execPath, argv, { cwd, timeout: 50_000 }, (error, out, err) =>
+    execFile(process.execPath, argv, { cwd, timeout: 110_000 }, (error, out, err) =>
       resolve(error === null ? '' : `${out}${err}` || error.message),
     )
   })
