@@ -228,6 +228,8 @@ function whyNotYet(kind: Joining['kind'], { driver, network, duties, archive }: 
     return 'the peers that answer are in no mesh yet, and wait to join one as well. Start all of them with "expect", or one without an invite or address, so that it bootstraps the mesh'
   if (isReached)
     return 'the mesh answers, but has not admitted this peer yet. It has no head ("mesh status" on a member says why), or its machines are overloaded'
+  if (kind === 'found')
+    return 'this peer has not finished bootstrapping its mesh. Check whether its machine is overloaded, or its disk is slow'
   return (
     network.unreached()?.message ??
     'no member of the mesh was found yet. Check that one runs on this network, or join it by its address'
