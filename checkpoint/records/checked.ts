@@ -23,6 +23,9 @@ export class UnserialisableValue extends Error {
 /** A value with more than {@link MAX_DEPTH} levels. Its `path` has only the first steps. */
 export class TooDeepValue extends UnserialisableValue {}
 
+/** Plain data with more than {@link MAX_REPEATED} repeats of its objects. */
+export class RepetitiveValue extends UnserialisableValue {}
+
 /** A value whose encoding would take at least `bytes`, which is more than its place allows. */
 export class OversizedValue extends Error {
   override name = 'OversizedValue'
@@ -52,6 +55,8 @@ export const listWithHoles = (holes: number): string =>
  * gigabytes. This limits how many containers may be repeats.
  */
 export const MAX_REPEATED = 1_000_000
+const TOO_REPETITIVE =
+  'one of too many uses of the same objects, which are written out wherever they are used'
 
 /**
  * The largest encoded size of a number. The estimate sizes the encoder's buffer: a buffer that is too short is copied, and a
@@ -182,7 +187,7 @@ class ValueChecker {
       this.#seen ??= new Set()
       this.#seen.add(value)
       if (this.#containers - this.#seen.size > 2 * MAX_REPEATED)
-        this.#refuse('one of too many uses of the same objects, which are written out wherever they are used')
+        throw new RepetitiveValue(this.#path(depth), TOO_REPETITIVE)
     }
     this.#above[depth] = value
     if (type === Object || type === undefined) this.#record(value)

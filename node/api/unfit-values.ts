@@ -1,6 +1,6 @@
 // The errors for what an app passes or stores, if that is too long, too deep, or no plain data.
 
-import { TooDeepValue, type UnserialisableValue } from '../../checkpoint/records/checked.ts'
+import { RepetitiveValue, TooDeepValue, type UnserialisableValue } from '../../checkpoint/records/checked.ts'
 import { MeshError } from './errors.ts'
 
 /** The characters in the name of an actor, a type or a method. */
@@ -19,9 +19,13 @@ export const checkMethodName = (method: string): void => checkLength('the name o
 
 export const FLATTEN = 'Keep the parts in a flat list or a Map, and let them name each other by IDs'
 
-/** `before` and `after` surround the description of the value. A value that is too deep has its own code and advice. */
+/** `before` and `after` surround the description of the value. Plain data that is past a limit gets other advice than `after`. */
 export function unfitValue(error: UnserialisableValue, before: string, after: string): MeshError {
-  return error instanceof TooDeepValue
-    ? new MeshError('TOO_LARGE', `${before}${error.message}. ${FLATTEN}`)
-    : new MeshError('UNSERIALISABLE_STATE', `${before}${error.message}${after}`, { path: error.path })
+  const what = `${before}${error.message}`
+  if (error instanceof TooDeepValue) return new MeshError('TOO_LARGE', `${what}. ${FLATTEN}`)
+  const advice =
+    error instanceof RepetitiveValue
+      ? '. Keep each object in one place, and name it by an ID elsewhere'
+      : after
+  return new MeshError('UNSERIALISABLE_STATE', `${what}${advice}`, { path: error.path })
 }
