@@ -2,11 +2,13 @@
 // it for ever.
 
 import { expect, test } from 'vitest'
-import type { PeerId } from '../mesh/ids.ts'
+import { encode } from '../checkpoint/records/codec.ts'
+import { actorKey, type PeerId } from '../mesh/ids.ts'
 import { isQuarantined } from '../mesh/registry/poison-checks.ts'
 import { Actor } from '../node/api/actor.ts'
 import { index } from '../node/api/indexes.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
+import { workOf } from '../node/kernel/activation/poison/poison-checks.ts'
 import { STEADY_MS } from '../node/kernel/activation/shared/health.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
@@ -115,6 +117,39 @@ test.each(['add', 'all'])(
       await code(at.mesh.await(at.send(caller, 'a', method, method === 'add' ? ['deadly'] : []))),
     ).toMatch(/size/)
     expect(ended.length).toBe(3)
+  },
+)
+
+test.each([true, false])(
+  '[suspect-gives-way]: a call that waits for long work of another suspect is refused only if calls are behind it: %s',
+  async (hasCallBehind) => {
+    const { at } = await supervised(Wakeful)
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    const work = workOf({ method: 'later', args: encode([]) })
+    for (const name of ['a', 'b']) {
+      await at.place(name, one, `${name}1`)
+      const { driver } = at.mesh.peers.get(one)!
+      const works = [{ actor: actorKey('Ledger', name), epoch: at.entry(name)!.epoch, ...work }]
+      const about = { boot: driver.boot, works }
+      await at.mesh.await(driver.command({ kind: 'trying', ...about }))
+      for (let crashes = 0; crashes < 4; crashes++)
+        await at.mesh.await(driver.command({ kind: 'tried', lostAt: 1, ...about }))
+    }
+    const long = Promise.withResolvers<void>()
+    deadly.pause = () => long.promise
+    const first = code(at.send(zero, 'a', 'later', []))
+    await at.mesh.clock.run(100)
+    const second = code(at.send(zero, 'b', 'later', []))
+    await at.mesh.clock.run(100)
+    const behind = hasCallBehind ? watch(at.send(zero, 'b', 'add', ['b2'])) : undefined
+    await at.mesh.clock.run(5000)
+    expect(behind?.settled ?? false).toBe(hasCallBehind)
+    long.resolve()
+    expect(await at.mesh.await(first)).not.toBe('QUARANTINED')
+    expect((await at.mesh.await(second)) === 'QUARANTINED').toBe(hasCallBehind)
+    await at.call(zero, 'b', 'later')
+    await at.mesh.clock.run(1000)
+    expect([quarantinedOf(at, 'a'), quarantinedOf(at, 'b')]).toEqual([[], []])
   },
 )
 

@@ -772,7 +772,12 @@ export class LiveActor {
   }
 
   async #runRegistered(call: MethodCall): Promise<void> {
-    const refused = await registerSuspect(this.#init, call, this.#pending.waiting, () => this.#isOver)
+    const refused = await registerSuspect(
+      this.#init,
+      call,
+      () => this.#pending.waiting,
+      () => this.#isOver,
+    )
     if (!this.#mayGoOn(call)) return
     if (refused === undefined) await this.#begin(call)
     else this.#pending.answer(call, refused)

@@ -6,6 +6,8 @@
 //
 // - [suspects-spread-out] Blamed work waits for the blamed work before it, but only for a short time, which differs from one
 //   to the next and grows with each crash. So short work runs alone, and long work side by side.
+// - [suspect-gives-way] A call waits in its actor's turn. After a few crashes that can take minutes, so if other calls are queued
+//   behind it, it is refused after seconds, as if its quarantine had not ended. Its retry keeps the time at which it may begin.
 
 import { hash } from 'node:crypto'
 import { actorOfCaller, type BootId, typeOfActor } from '../../../../mesh/ids.ts'
@@ -84,6 +86,13 @@ export interface SharedLosses {
 }
 
 type PoisonCheckStage = 'trying' | 'tried' | 'lost'
+
+interface BeginOptions {
+  /** Runs before the registration, unless the work is quarantined. */
+  readonly prepare?: () => Promise<void>
+  /** Whether other calls are queued behind the work [suspect-gives-way]. */
+  readonly isInTheWay?: () => boolean
+}
 
 export interface PoisonChecksInit {
   readonly mesh: MeshHandle
@@ -209,8 +218,10 @@ export class PoisonChecks {
     let freeWorker = (): void => {}
     let end: EndPoisonCheck | undefined
     try {
-      end = await this.begin(entry, START, async () => {
-        freeWorker = await reserveWorker() // [blame-only-running-work]
+      end = await this.begin(entry, START, {
+        prepare: async () => {
+          freeWorker = await reserveWorker() // [blame-only-running-work]
+        },
       })
     } finally {
       if (end === undefined) freeWorker()
@@ -224,14 +235,11 @@ export class PoisonChecks {
     )
   }
 
-  /**
-   * Registers the work, after `prepare`. Resolves when the work may begin, or with undefined if it is quarantined. Rejects if this
-   * boot is over.
-   */
+  /** Registers the work. Resolves when it may begin, or with undefined if it is quarantined. Rejects if this boot is over. */
   async begin(
     entry: ActorEntry,
     work: HostWork,
-    prepare?: () => Promise<void>,
+    { prepare, isInTheWay }: BeginOptions = {},
   ): Promise<EndPoisonCheck | undefined> {
     const lost = (): number => this.lostWith(entry, () => work)
     const { item, name } = itemOf(entry, work)
@@ -240,7 +248,8 @@ export class PoisonChecks {
     if (this.#isQuarantined(entry, work, name)) return undefined
     if (prepare !== undefined) await prepare()
     const before = lost()
-    const leave = before > 0 ? await this.#takeTurn(name, before) : undefined
+    const leave = before > 0 ? await this.#takeTurn(name, before, isInTheWay) : undefined
+    if (before > 0 && leave === undefined) return undefined
     // While this work waited, equal work may have crashed its worker, and so be quarantined now.
     if (lost() > before && this.#isQuarantined(entry, work, name)) {
       leave?.()
@@ -358,8 +367,11 @@ export class PoisonChecks {
     void ended.catch(() => {}).then(() => this.#ending.delete(ended))
   }
 
-  /** Waits a limited time for earlier blamed work [suspects-spread-out]. Resolves with the function that ends the turn. */
-  async #takeTurn(name: string, lost: number): Promise<() => void> {
+  /**
+   * Waits a limited time for earlier blamed work [suspects-spread-out]. Resolves with the function that ends the turn, or with
+   * undefined if the work has given way.
+   */
+  async #takeTurn(name: string, lost: number, isInTheWay?: () => boolean): Promise<(() => void) | undefined> {
     const { clock } = this.#init
     const { since, ended: before } = this.#suspects ?? { since: clock.now(), ended: Promise.resolve() }
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -369,7 +381,13 @@ export class PoisonChecks {
     this.#suspects = { since, ended }
     const mostMs = Math.min(QUARANTINE_MAX_MS, SPREAD_FIRST_MS * 4 ** (lost - 1))
     // The limit counts from the first suspect's arrival, so that the waits of the calls in one mailbox do not add up.
-    await within(clock, before, Math.max(0, since + mostMs * jitterOf(name) - clock.now()), undefined)
+    const dueAt = since + mostMs * jitterOf(name)
+    const hasEnded = before.then(() => true)
+    while (isInTheWay !== undefined && dueAt - clock.now() > SPREAD_FIRST_MS) {
+      if (await within(clock, hasEnded, SPREAD_FIRST_MS, false)) return resolve
+      if (isInTheWay()) return void resolve() // [suspect-gives-way]
+    }
+    await within(clock, before, Math.max(0, dueAt - clock.now()), undefined)
     return resolve
   }
 

@@ -93,16 +93,20 @@ export function expectSuspect(
 export async function registerSuspect(
   actor: SuspectedActor,
   call: SuspectCall,
-  waiting: Iterable<SuspectCall>,
+  waiting: () => Iterable<SuspectCall>,
   isOver: () => boolean,
 ): Promise<Answer | undefined> {
   const { entry, services } = actor
+  // In a pool, nobody waits for an input, and a quarantine fails it.
+  const isInTheWay = (): boolean => !(COMPUTES in actor.info.type) && [...waiting()].length > 0
   const tryIt = async (each: SuspectCall): Promise<void> => {
-    const end = await services.poisonChecks.begin(entry, workOf(each.frame)).catch(() => undefined)
+    const end = await services.poisonChecks
+      .begin(entry, workOf(each.frame), { isInTheWay })
+      .catch(() => undefined)
     if (isOver()) end?.()
     else if (end !== undefined) each.endPoisonCheck = end
   }
-  const others = [...waiting].slice(0, MAX_TRIED_TOGETHER)
+  const others = [...waiting()].slice(0, MAX_TRIED_TOGETHER)
   const together = others.filter((other) => isSuspect(actor, other) && !isBlamed(actor, other))
   if (together.length === 0 || isBlamed(actor, call)) await tryIt(call)
   else await Promise.all([call, ...together].map(tryIt))
