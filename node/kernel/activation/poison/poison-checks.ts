@@ -6,8 +6,8 @@
 //
 // - [suspects-spread-out] Blamed work waits for the blamed work before it, but only for a short time, which differs from one
 //   to the next and grows with each crash. So short work runs alone, and long work side by side.
-// - [suspect-gives-way] A call waits in its actor's turn. After a few crashes that can take minutes, so if other calls are queued
-//   behind it, it is refused after seconds, as if its quarantine had not ended. Its retry keeps the time at which it may begin.
+// - [suspect-gives-way] A blamed call holds its actor's turn during that wait, which takes minutes after a few crashes. So if
+//   other calls are queued, the blamed call is refused after seconds, as if its quarantine had not ended.
 
 import { hash } from 'node:crypto'
 import { actorOfCaller, type BootId, typeOfActor } from '../../../../mesh/ids.ts'

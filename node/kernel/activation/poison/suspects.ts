@@ -97,7 +97,7 @@ export async function registerSuspect(
   isOver: () => boolean,
 ): Promise<Answer | undefined> {
   const { entry, services } = actor
-  // In a pool, nobody waits for an input, and a quarantine fails it.
+  // [suspect-gives-way], except in a pool, where a refusal would fail the input.
   const isInTheWay = (): boolean => !(COMPUTES in actor.info.type) && [...waiting()].length > 0
   const tryIt = async (each: SuspectCall): Promise<void> => {
     const end = await services.poisonChecks
