@@ -31,3 +31,13 @@ test.for<[string, (tree: ActorRef<Tree>) => unknown]>([
     message: expect.stringMatching(/wherever they are used\. Keep each object in one place/),
   })
 })
+
+test('an import with too many repeats gets that advice as BAD_INPUT, like other unfit states', async () => {
+  const mesh = await createTestMesh({ actors: [Tree] })
+  onTestFinished(() => mesh.close())
+  const actor = { name: 'one', state: { root: doubled() }, version: 0 }
+  await expect(mesh.node.admin.actors.import(Tree, actor)).rejects.toMatchObject({
+    code: 'BAD_INPUT',
+    message: expect.stringMatching(/wherever they are used\. Keep each object in one place/),
+  })
+})

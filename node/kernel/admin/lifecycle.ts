@@ -1,7 +1,7 @@
 // Creates, restarts, deletes and imports actors for an app. Each is an *admin call*: a system call that the actor's owner
 // records in its log (activation/life/admin-calls.ts). An admin call needs no object, so it also reaches an actor that cannot start.
 
-import { RepetitiveValue, TooDeepValue } from '../../../checkpoint/records/checked.ts'
+import { TooDeepValue } from '../../../checkpoint/records/checked.ts'
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { isHashed, typeOfActor } from '../../../mesh/ids.ts'
 import { hostsOf } from '../../../mesh/registry/shards.ts'
@@ -162,9 +162,10 @@ function encodeImport(given: ImportedActor): SentState {
     const init = args.length === 0 ? undefined : encodeUser(args, 'args')
     return { state: encodeUser(state, 'state'), version, fields, init }
   } catch (cause) {
-    if (cause instanceof TooDeepValue || cause instanceof RepetitiveValue) throw unfitValue(cause, '', '')
+    if (cause instanceof TooDeepValue) throw unfitValue(cause, '', '')
     if (!(cause instanceof UnserialisableValue)) throw cause
-    throw new MeshError('BAD_INPUT', `${cause.message}, which cannot be stored. Give plain data`, { cause })
+    const { message } = unfitValue(cause, '', ', which cannot be stored. Give plain data')
+    throw new MeshError('BAD_INPUT', message, { cause })
   }
 }
 
