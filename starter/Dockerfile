@@ -1,7 +1,7 @@
 # The image of one peer, which serves the page on port 8080. compose.yaml builds and runs it.
 
 # The storage engine needs glibc and libatomic, so Alpine does not work.
-FROM node:26-bookworm-slim AS base
+FROM node:26-trixie-slim AS base
 # hadolint ignore=DL3008
 RUN apt-get update && apt-get install -y --no-install-recommends libatomic1 tini && apt-get clean && rm -rf /var/lib/apt/lists/*
 # A new volume gets the owner of its mount point.

@@ -2,7 +2,7 @@
 
 import { copyFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { built, LAST_RELEASE, PRESENT } from '../releases/installed.ts'
 import { type Lab, type Machine, pathOf, shell, startDocker } from './lab.ts'
 
@@ -21,7 +21,7 @@ export const NEW_TEXT = 'Second release'
 /** Only `NEW` has this method, and exposes it. */
 export const NEW_METHOD = 'count'
 
-const DEBIAN = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'actor-mesh/debian.tar')
+const CACHE = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'actor-mesh')
 
 /** The starter of one release of actor-mesh. */
 export interface Starter {
@@ -57,40 +57,42 @@ async function startBuilder(lab: Lab): Promise<Machine> {
   return builder
 }
 
-/** Resolves with whether the image is the real one. A stand-in gets the program `node`. */
-async function provideBase(builder: Machine, name: string, node: string): Promise<boolean> {
+/** Resolves with whether the image is the real one. A stand-in has the Debian in the image's name, and the Node that runs this program. */
+async function provideBase(builder: Machine, name: string): Promise<boolean> {
   const isPulled = await builder.run(`docker pull ${name}`).then(
     () => true,
     () => false,
   )
   if (isPulled) return true
-  if (!existsSync(DEBIAN)) await makeDebian(join(builder.folder, 'debian'))
-  builder.write('stand-in/Dockerfile', 'FROM debian-with-npm\nCOPY node /usr/local/bin/\n')
+  const suite = /^node:\d+-(\w+)-slim$/.exec(name)![1]!
+  const tar = join(CACHE, `debian-${suite}.tar`)
+  if (!existsSync(tar)) await makeDebian(suite, join(builder.folder, suite), tar)
+  builder.write('stand-in/Dockerfile', `FROM debian-with-npm:${suite}\nCOPY node /usr/local/bin/\n`)
   await builder.run(`
-    docker image inspect debian-with-npm || docker import ${DEBIAN} debian-with-npm
-    cp ${node} stand-in/node
+    docker image inspect debian-with-npm:${suite} || docker import ${tar} debian-with-npm:${suite}
+    cp ${process.execPath} stand-in/node
     docker build --tag ${name} stand-in`)
   return false
 }
 
-/** Like Node's image, this is Debian with npm and the user "node". Only Node is missing, since each release has its own. */
-async function makeDebian(root: string): Promise<void> {
+/** Installs a Debian with npm and the user "node", as Node's image has them, in the folder `root`, and packs it as `tar`. */
+async function makeDebian(suite: string, root: string, tar: string): Promise<void> {
   if (pathOf('debootstrap') === undefined)
     throw new Error('the base image cannot be pulled. Install debootstrap, which makes a stand-in for it')
   const certificates = process.env['NODE_EXTRA_CA_CERTS']
   await shell(
-    `debootstrap --variant=minbase bookworm ${root}
+    `debootstrap --variant=minbase ${suite} ${root}
     cd ${root}
     npm install --global --prefix usr/local npm@11
     ${certificates ? `install -D -m 644 ${certificates} usr/local/etc/ca.crt` : ''}
     ${certificates ? 'echo cafile=/usr/local/etc/ca.crt > usr/local/etc/npmrc' : ''}
     chroot . useradd --uid 1000 --create-home node
     rm -rf var/cache/apt/archives/*.deb var/lib/apt/lists/* usr/share/doc usr/share/man usr/share/locale
-    mkdir -p ${dirname(DEBIAN)}
-    tar --create --file ${DEBIAN}.part .`,
+    mkdir -p ${CACHE}
+    tar --create --file ${tar}.part .`,
     ['unshare', '--mount'],
   )
-  renameSync(`${DEBIAN}.part`, DEBIAN)
+  renameSync(`${tar}.part`, tar)
 }
 
 function editIn(app: string, file: string, from: string, to: string): void {
@@ -112,13 +114,9 @@ export async function buildImages(lab: Lab, report: (line: string) => void): Pro
   /** Lets the release in the folder `code` write its starter, and builds that as `image`. */
   async function buildStarter(image: string, code: string): Promise<Starter> {
     const app = join(lab.folder, image.replace(':', '-'))
-    const node = join(code, 'node_modules/node/bin/node')
-    // With a recent Node first on the PATH, the app brings none of its own.
-    await shell(`
-      export PATH=${dirname(node)}:$PATH
-      node ${join(code, 'bin/mesh.mjs')} init ${app} --no-install --use=npm`)
+    await shell(`${process.execPath} ${join(code, 'bin/mesh.mjs')} init ${app} --no-install --use=npm`)
     const base = /^FROM (\S+)/m.exec(readFileSync(join(app, 'Dockerfile'), 'utf8'))![1]!
-    const isReal = await provideBase(builder, base, node)
+    const isReal = await provideBase(builder, base)
     report(`${isReal ? base : `a stand-in for ${base}`} has ${await megabytesOf(base)} MB`)
 
     // The load needs many boards, so that each peer has some.
