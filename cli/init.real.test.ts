@@ -4,9 +4,9 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { globSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
-import { delimiter, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { dockerfileFor, hasRecentNode, MANAGERS } from './helpers/starter.ts'
+import { dockerfileFor, MANAGERS } from './helpers/starter.ts'
 import { cli, tempDir } from './test-support/run-cli.ts'
 
 test.each([
@@ -16,12 +16,11 @@ test.each([
   [['.hidden'], 'cannot be the name of a package'],
   [['actor-mesh'], 'is taken'],
   [['app', '--use', 'bun'], 'npm, pnpm, yarn'],
-  [['app', '--use', 'yarn'], 'give --use npm'],
   [['app', '--port', '70000'], 'from 0 to 65535'],
 ])('init %j writes nothing, and says "%s"', async (args, says) => {
   const cwd = tempDir()
   writeFileSync(join(cwd, 'notes.txt'), 'mine')
-  const { code, err } = await cli(['init', ...args], { cwd, env: { PATH: cwd } })
+  const { code, err } = await cli(['init', ...args], { cwd })
   expect({ code, err }).toEqual({ code: 2, err: expect.stringContaining(says) })
   expect(readdirSync(cwd)).toEqual(['notes.txt'])
 })
@@ -35,21 +34,6 @@ test('a busy port is found before anything is written', async () => {
   const { code, err } = await cli(['init', 'app', '--port', String(port)], { cwd })
   expect({ code, err }).toEqual({ code: 6, err: expect.stringContaining('the port is in use') })
   expect(readdirSync(cwd)).toEqual([])
-})
-
-test.each([
-  ['v20.20.2', false],
-  ['v24.21.0', false],
-  ['v26.0.0', true],
-  ['v100.0.0', true],
-])("the system's Node %s counts, and not the one that npx has put before it", (version, isRecent) => {
-  const folders = Object.entries({ 'node_modules/.bin': 'v26.1.0', bin: version }).map(([path, prints]) => {
-    const folder = join(tempDir(), path)
-    mkdirSync(folder, { recursive: true })
-    writeFileSync(join(folder, 'node'), `#!/bin/sh\necho ${prints}`, { mode: 0o755 })
-    return folder
-  })
-  expect(hasRecentNode({ PATH: folders.join(delimiter) })).toBe(isRecent)
 })
 
 test('"mesh actors create my-app" points to "mesh init"', async () => {

@@ -14,7 +14,7 @@ import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
 import { parseCount } from './helpers/parse.ts'
-import { hasRecentNode, MANAGERS, type Manager, starterFiles } from './helpers/starter.ts'
+import { MANAGERS, type Manager, starterFiles } from './helpers/starter.ts'
 
 interface Options extends CommonOptions {
   readonly install: boolean
@@ -68,15 +68,9 @@ async function init(run: CommandRun, stop: AbortSignal): Promise<void> {
   checkEmpty(folder)
   const name = nameOf(folder)
   if (install && start && port !== undefined) await checkFree(port)
-  const bringsNode = !hasRecentNode(io.env)
-  if (bringsNode && manager !== 'npm')
-    throw new UsageError(
-      "your system's Node is too old. Update it, or give --use npm, which installs one for the app",
-    )
 
   say(`Writing the app into ${folder}\n`)
-  if (bringsNode) say("Your system's Node is too old, so the app gets one of its own.\n")
-  const files = await starterFiles(name, manager, bringsNode)
+  const files = await starterFiles(name, manager)
   stop.throwIfAborted()
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })

@@ -58,7 +58,7 @@ test.skipIf(CHROMIUM === undefined)(
     const bin = join(folder, 'node_modules/.bin')
     mkdirSync(bin)
     symlinkSync(join(installed, 'bin/mesh.mjs'), join(bin, 'actor-mesh'))
-    for (const tool of ['node', 'vite', 'tsc'])
+    for (const tool of ['vite', 'tsc'])
       symlinkSync(join(ROOT, 'node_modules/.bin', tool), join(bin, tool))
     for (const { file, code } of BLOCKS) if (file) writeFileSync(join(folder, file), code)
     await run('npx tsc --noEmit --strict --skipLibCheck --module preserve --types node *.ts')

@@ -3,12 +3,10 @@
 // The app gets this very package as a tarball in vendor/. A version number would install whatever a stranger has published
 // under our name. A link to the clone or to the cache of npx would break on another machine.
 
-import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { PACKAGE_ROOT } from '../../node/entries.ts'
-import type { Io } from './io.ts'
 import { tarballOf } from './pack.ts'
 
 export const MANAGERS = ['npm', 'pnpm', 'yarn'] as const
@@ -56,8 +54,8 @@ export const dockerfileFor = (manager: Manager): string =>
     textOf('Dockerfile'),
   )
 
-/** The contents by their paths. `bringsNode`: the app installs a Node.js for its scripts. */
-export async function starterFiles(name: string, manager: Manager, bringsNode: boolean): Promise<Files> {
+/** The contents by their paths. */
+export async function starterFiles(name: string, manager: Manager): Promise<Files> {
   const ours = manifestIn(ROOT)
   const tarball = `vendor/${ours.name}-${ours.version}.tgz`
   const template = manifestIn(STARTER)
@@ -65,10 +63,6 @@ export async function starterFiles(name: string, manager: Manager, bringsNode: b
     ...template,
     name,
     dependencies: { [ours.name]: `file:./${tarball}`, ...template.dependencies },
-    ...(bringsNode && {
-      devDependencies: { ...template.devDependencies, node: ours.devDependencies.node },
-      allowScripts: { node: true },
-    }),
   }
   const copied = readdirSync(STARTER, { withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -82,19 +76,4 @@ export async function starterFiles(name: string, manager: Manager, bringsNode: b
     'package.json': `${JSON.stringify(manifest, null, 2)}\n`,
     [tarball]: await tarballOf(ROOT, { builds: existsSync(join(ROOT, 'build/main.ts')) }),
   }
-}
-
-/** Whether the `node` of the user's shell can run the app. This process may have another, which npx has put before it. */
-export function hasRecentNode(env: Io['env']): boolean {
-  const key = Object.keys(env).find((name) => name.toUpperCase() === 'PATH') ?? 'PATH' // `Path` on Windows
-  const folders = (env[key] ?? '')
-    .split(delimiter)
-    .filter((folder) => !/node_modules[\\/]\.bin$/.test(folder))
-  const { status, stdout } = spawnSync('node --version', {
-    shell: true,
-    env: { ...env, [key]: folders.join(delimiter) },
-    encoding: 'utf8',
-  })
-  const oldest = manifestIn(ROOT).engines.node.replace('>=', 'v')
-  return status === 0 && stdout.localeCompare(oldest, 'en', { numeric: true }) >= 0
 }
