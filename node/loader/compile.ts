@@ -115,7 +115,7 @@ function swcOptions(source: CompileInput, format: Compiled['format'], vars: Reco
     isModule: source.isModule || 'unknown',
     module: format === 'module' ? { type: 'nodenext' } : { type: 'commonjs', ignoreDynamic: true },
     jsc: {
-      target: 'es2024',
+      target: 'esnext', // SWC has no name for a year after 2024.
       keepClassNames: true,
       parser: isTypeScript(file)
         ? { syntax: 'typescript', tsx: file.endsWith('x'), decorators: true }
