@@ -11,7 +11,7 @@
 // - [remembered-frames-are-bounded] Each end has at most MOST_FRAMES frames with `mostBytes` in all, each for REMEMBERED_MS.
 //
 // A remembered frame is no copy: each end holds the buffer that its calls use anyway (shared-buffers.ts).
-// These frames are never stored or passed on, so a link uses them as soon as its other end reads them, also before finalization.
+// These frames are never stored or passed on.
 //
 // `put` and `get`, as in Ray, would give apps one more lifetime to manage, and a stored value would need replicas to survive a crash.
 

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import type { SentBackup } from '../node/ops/control/file-routes.ts'
 import { iso, keyOf, lacksLine } from './helpers/archive-text.ts'
-import { isOfOldNode, PIPE, receiveBackup } from './helpers/backup-files.ts'
+import { PIPE, receiveBackup } from './helpers/backup-files.ts'
 import { argument, type CommandRun, type CommandSpec } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { InterruptedError, UsageError } from './helpers/errors.ts'
@@ -42,10 +42,9 @@ async function intoFile(run: CommandRun, file: string): Promise<SentBackup> {
   if (there?.isFile()) await confirm(run, `overwrites ${file}`)
   else if (there)
     throw new UsageError(`${file} is not a file. Give the name of a new one, or - for standard output`)
-  const { backup } = await unlessInterrupted(run, `${file} was not written`, (signal) =>
+  return unlessInterrupted(run, `${file} was not written`, (signal) =>
     receiveBackup(run, file, { ...key, signal, elsewhere: 'Choose a folder' }),
   )
-  return backup
 }
 
 async function intoPipe(run: CommandRun): Promise<SentBackup> {
@@ -55,12 +54,7 @@ async function intoPipe(run: CommandRun): Promise<SentBackup> {
   const key = keyOf(run)
   const backup = await unlessInterrupted(run, 'the output is incomplete', (signal) =>
     services.control(options().dataDir).backup(key, io.bytes, signal),
-  ).catch((error: unknown) => {
-    if (!isOfOldNode(error)) throw error
-    throw new UsageError(
-      'the node runs an older release, which cannot send a backup. Name a file in place of -',
-    )
-  })
+  )
   await io.synced()
   return backup
 }

@@ -96,7 +96,7 @@ async function check(run: CommandRun, directory: string, start: StartRelease): P
   // The key is never stored, so the file is of no use if a killed command leaves it behind.
   const key = randomBytes(32).toString('hex')
   const states = { url: join(directory, 'states.mesh'), key }
-  const { isWrittenByNode } = await receiveBackup(run, states.url, {
+  await receiveBackup(run, states.url, {
     key,
     elsewhere: 'Set TMPDIR to a folder',
   })
@@ -105,7 +105,7 @@ async function check(run: CommandRun, directory: string, start: StartRelease): P
     old === undefined ? outline.flatMap(({ type, indexes }) => (indexes.length > 0 ? type : [])) : []
   const ask = (file: string) => askRunningNode(run, { file, key, types: indexed }, findings)
   // The node reads the file only for the rows of indexes.
-  await (isWrittenByNode || indexed.length === 0 ? ask(states.url) : withSourceAtNode(run, states.url, ask))
+  await (indexed.length === 0 ? ask(states.url) : withSourceAtNode(run, states.url, ask))
   return tryRelease(run, release, { backup: states, directory }, findings)
 }
 

@@ -41,8 +41,9 @@ const retryCommand: CommandSpec = {
   async run(run) {
     const { dataDir, force } = run.options<Options>()
     const ids = await chosenIds(run)
-    const answer = await run.services.control(dataDir).send('POST /v1/dead-letters/retry', { ids, force })
-    const { retried = ids, refused = [] } = answer ?? {} // A peer of 0.6 answers with nothing.
+    const { retried, refused } = await run.services
+      .control(dataDir)
+      .send('POST /v1/dead-letters/retry', { ids, force })
     const left = refused.map(({ id, why }) => wrap(`left ${id}: ${why}`, '  ', ''))
     run.print({ retried, refused }, () => `retried ${count(retried.length, 'dead letter')}\n${left.join('')}`)
     return refused.length > 0 ? EXIT.failed : undefined

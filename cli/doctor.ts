@@ -154,7 +154,7 @@ async function checkSync(directory: string, dataDir: string): Promise<DoctorChec
     : { name: 'disk', state: 'ok', text: `a sync takes ${ms.toFixed(1)} ms` }
 }
 
-/** Undefined unless the directory is of 0.4 or 0.5, and waits for its upgrade. */
+/** Undefined unless the directory is from before mesh version 2, and waits for its upgrade. */
 async function checkOldFormat(dataDir: string): Promise<DoctorCheck | undefined> {
   const name = 'data directory'
   const text = await refuseOtherOrOldFormat(dataDir).catch((error: Error) => error.message)

@@ -3,7 +3,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../node/api/close.ts'
 import { Actor, type ActorClass, createNode, type Workflow } from '../node/index.ts'
-import { serveNode } from '../node/ops/control/serve.ts'
 import { cli, startCli, tempDir } from './test-support/run-cli.ts'
 
 class Account extends Actor<{ cents: number }> {
@@ -151,13 +150,4 @@ test('--follow says how to go on after its node has stopped, and that leaves no 
   const next = await stage(Account, first.dataDir)
   await next.account('bob').put(2)
   expect((await next.exported('--after', cursor!)).lines).toMatchObject([{ name: 'bob' }])
-})
-
-test('a node of 0.6 has no export of one moment, and the command says what to do instead', async () => {
-  const dataDir = tempDir()
-  const server = await serveNode(dataDir, { 'POST /v1/changes': () => [] })
-  onTestFinished(() => server.close())
-  const { code, out, err } = await cli(['export', 'Account', '--data-dir', dataDir])
-  expect([code, out]).toEqual([2, ''])
-  expect(err).toContain('a peer that is upgraded')
 })

@@ -4,7 +4,6 @@ import { StringDecoder } from 'node:string_decoder'
 import { commandLine } from '../node/api/command-line.ts'
 import type { ExportEnd } from '../node/modules/queries/index.ts'
 import { ControlError } from '../node/ops/control/wire.ts'
-import { isOfOldNode } from './helpers/backup-files.ts'
 import { argument, type CommandRun, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { InterruptedError, sayIncomplete, UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
@@ -69,10 +68,6 @@ Without --follow, all states are of one moment, with every call that was answere
       const lines = control.exportType({ type: argument(run, 0), after, follow }, write, over.signal)
       end = await (follow ? withMajorityNotes(run, control, lines) : lines)
     } catch (error) {
-      if (isOfOldNode(error))
-        throw new UsageError(
-          'the node runs an older release, which cannot export one moment. Give the --data-dir of a peer that is upgraded, or add --follow for the change feed',
-        )
       throw follow ? withWayOn(error, last === undefined ? after : cursorOf(last)) : error
     } finally {
       await written.finally(forget)

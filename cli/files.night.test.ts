@@ -4,7 +4,7 @@
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -13,7 +13,7 @@ import { Actor, createNode, index, verifyArchive } from '../node/index.ts'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { serveNode } from '../node/ops/control/serve.ts'
 import { HolderLock } from '../node/peer/directory/holder-lock.ts'
-import { cli, startCli, tempDir } from './test-support/run-cli.ts'
+import { startCli, tempDir } from './test-support/run-cli.ts'
 
 const BIN = join(import.meta.dirname, '../bin/mesh.mjs')
 const INDEX = JSON.stringify(new URL('../node/index.ts', import.meta.url).href)
@@ -144,24 +144,6 @@ test.each([
   expect(readdirSync(cwd)).toEqual(['backup'])
   expect(readFileSync(join(cwd, 'backup'), 'utf8')).toBe('earlier')
 })
-
-test.each([true, false])(
-  'a node of 0.6 writes the file itself, and the command looks for it: %s',
-  async (isSeen) => {
-    const cwd = tempDir()
-    const server = await serveNode(cwd, {
-      'POST /v1/backup': (body) => {
-        const { file } = body as { file: string }
-        if (isSeen) writeFileSync(file, 'whole')
-        return { file, at: 0, actors: 1, bytes: 5 }
-      },
-    })
-    onTestFinished(() => server.close())
-    const { code, err } = await cli(['backup', 'backup', '--data-dir', cwd], { cwd })
-    expect([code, existsSync(join(cwd, 'backup'))]).toEqual(isSeen ? [0, true] : [2, false])
-    expect(err.includes('older release')).toBe(!isSeen)
-  },
-)
 
 test('a node that has its directory but no socket yet is not called absent', async () => {
   const cwd = tempDir()

@@ -14,7 +14,7 @@ async function upgradeOf(run: CommandRun): Promise<UpgradeStatus> {
     'MESH_UNAVAILABLE',
     meshId === ''
       ? 'the running node has not reached its mesh yet. Try again when it has'
-      : 'the running node has not caught up with its mesh yet, or still runs actor-mesh 0.6. Try again once it runs this release',
+      : 'the running node has not caught up with its mesh yet. Try again in a moment. If it runs actor-mesh 0.6, it has no mesh version to show',
   )
 }
 

@@ -19,7 +19,7 @@ export interface TypeEntry {
   /** `hashed`: names share shards. `dedicated`: each has its own. */
   readonly layout: 'hashed' | 'dedicated'
   readonly options: ClassOptions
-  /** The part of a name before this text is its placement key (registry/placement-keys.ts). 0.6 drops the field. */
+  /** The part of a name before this text is its placement key (registry/placement-keys.ts). 0.6 has not stored it. */
   readonly keySeparator?: string
 }
 
@@ -88,11 +88,11 @@ export interface Capability extends TypeEntry {
   readonly methods: readonly string[]
   /** The methods that create the actor if it does not exist. */
   readonly creates: readonly string[]
-  /** The methods that callers may use to write, besides those in `creates`. Left out if there are none. 0.6 drops the field. */
+  /** The methods that callers may use to write, besides those in `creates`. Left out if there are none. 0.6 has not stored it. */
   readonly otherWrites?: readonly string[]
-  /** The methods with `replay: false`, for callers that lack the class. Left out if there are none. 0.6 drops the field. */
+  /** The methods with `replay: false`, for callers that lack the class. Left out if there are none. 0.6 has not stored it. */
   readonly notReplayed?: readonly string[]
-  /** The most weight of one actor at this peer, in bytes: of objects, or of typed arrays. 0.6 drops the field. */
+  /** The most weight of one actor at this peer, in bytes: of objects, or of typed arrays. 0.6 has not stored it. */
   readonly bound?: readonly [stateBytes: number, arrayBytes: number]
   /** The definition of each index, by name, such as `2 unique`. Left out if it has none. */
   readonly indexes?: Readonly<Record<string, string>>

@@ -8,7 +8,6 @@
 import { type BootId, isAttached, type PeerId, peerOfBoot } from './ids.ts'
 import type { Revision, StoreHardState } from './log-types.ts'
 import type { MeshParts } from './parts.ts'
-import { FIRST_VERSION } from './versions.ts'
 
 /** Each revision costs a sync here and at each witness. A snapshot that lacks less than this time can pass. */
 const PAUSE_MS = 250
@@ -51,7 +50,7 @@ export class Revisions {
   tick(): void {
     const { env, follower } = this.#parts
     const { state } = follower
-    if (env.now < this.#dueAt || isAttached(env.self) || !state || state.version === FIRST_VERSION) return
+    if (env.now < this.#dueAt || isAttached(env.self) || !state) return
     // Before its admission, a disk keeps the revision by which it is judged.
     const isAdmitted = state.boots.get(env.boot)?.status === 'live'
     const rises = isAdmitted && env.writes > this.#counted && this.#witnesses().length > 0

@@ -10,18 +10,21 @@ import type { LogKey } from './ids.ts'
 import type { StoreHardState } from './log-types.ts'
 import type { MeshParts } from './parts.ts'
 import type { PeerEntry } from './registry/types.ts'
-import { FIRST_VERSION } from './versions.ts'
+import { knownVersion, OLDEST_VERSION } from './versions.ts'
 
 export class VersionMark {
   readonly #parts: MeshParts
+  /** The store has been in no mesh, so its mark is no sign that this mesh was upgraded. */
+  readonly #isNewStore: boolean
   #version: number
   #onDisk: number
-  /** What the last `noop` has answered to. A head of 0.6 drops its fields, so only another entry or head is worth a new one. */
+  /** What the last `noop` has answered to. Only another entry or head is worth a new `noop`. */
   #told: { readonly entry: PeerEntry; readonly log: LogKey | undefined; readonly marked: number } | undefined
 
   constructor(parts: MeshParts, hardState: StoreHardState) {
     this.#parts = parts
-    this.#version = hardState.meshVersion ?? FIRST_VERSION
+    this.#isNewStore = hardState.pointer === undefined
+    this.#version = hardState.meshVersion ?? OLDEST_VERSION
     this.#onDisk = this.#version
   }
 
@@ -31,15 +34,15 @@ export class VersionMark {
 
   /** [mark-before-admission] */
   get isOnDisk(): boolean {
-    return this.#onDisk >= (this.#parts.follower.state?.nextVersion ?? FIRST_VERSION)
+    return this.#onDisk >= (this.#parts.follower.state?.nextVersion ?? OLDEST_VERSION)
   }
 
   /** Called in each step, after the registry's blocks are applied [close-links-with-mark]. */
   follow(): void {
     const { env, follower } = this.#parts
-    const version = follower.state?.nextVersion ?? FIRST_VERSION
+    const version = follower.state?.nextVersion ?? OLDEST_VERSION
     if (version <= this.#version) return
-    this.#version = version
+    this.#version = knownVersion(version, env.newestVersion)
     env.emit({ type: 'marked', version })
     env.persist({ meshVersion: version }, () => {
       this.#onDisk = version
@@ -52,6 +55,7 @@ export class VersionMark {
     const { state, log } = follower
     const entry = state?.peers.get(env.self)
     if (state === undefined || entry?.boot !== env.boot) return
+    if (this.#isNewStore && state.nextVersion < OLDEST_VERSION) return // [old-work-noted-first]
     const knows = env.newestVersion
     const marked = this.#onDisk
     const isMarkNew = marked > (entry.marked ?? state.version)

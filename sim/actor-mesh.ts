@@ -21,7 +21,6 @@ import {
 import { DEAD_LETTERS_TYPE, KV_TYPE, LIMITS_TYPE, OUTBOX_TYPE } from '../node/kernel/type/reserved.ts'
 import type { RuntimeLimits } from '../node/limits/runtime-limits.ts'
 import type { ArchiveInit } from '../node/modules/past/index.ts'
-import { registryCodec } from '../node/net/transport/codec.ts'
 import type { AlarmFailed, SendFailed } from '../node/ports/runtime-events.ts'
 import { Runtime } from '../node/runtime.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
@@ -52,8 +51,6 @@ export interface ActorMeshOptions {
   readonly aheadMs?: (id: PeerId) => number
   readonly archive?: ArchiveInit
   readonly describe?: SimOptions['describe']
-  /** The mesh is founded at this version. Default: the newest. */
-  readonly meshVersion?: number
 }
 
 const JOURNAL_REQUESTS: ReadonlySet<object> = new Set([
@@ -108,8 +105,6 @@ export class ActorMesh {
         }),
       peers,
     )
-    const { meshVersion: newestVersion } = options
-    if (newestVersion !== undefined) made.mesh.olderRelease = () => ({ newestVersion, codec: registryCodec })
     for (const [index, id] of made.ids.entries()) await made.mesh.start(id, index === 0)
     await made.mesh.until('everybody is admitted', () => made.live.every(({ driver }) => driver.admitted))
     await made.mesh.clock.run(6000)

@@ -36,7 +36,6 @@ import { Ledger, type LedgerState } from './ledger.ts'
 
 const DAY_MS = 86_400_000
 const HOUR_MS = 3600_000
-const AS_OF_0_6: ActorMeshOptions = { meshVersion: 1 }
 
 async function archivedMesh(peers: number, options: ActorMeshOptions = {}, retentionMs = 7 * DAY_MS) {
   const objects = new MemoryObjects()
@@ -1246,8 +1245,8 @@ test('[highest-lease-counts]: in a store that deletes nothing and lists in any o
 test.each(['put', 'list'] as const)(
   '[founder-holds-lease]: one %s that hangs until it is given up does not cost the lease',
   async (method) => {
-    // Only before finalization does each renewal list.
-    const { at, objects, caughtUp } = await archivedMesh(1, method === 'list' ? AS_OF_0_6 : {})
+    const { at, objects, caughtUp } = await archivedMesh(1)
+    if (method === 'list') Object.assign(objects, { isMounted: true }) // In a folder, each renewal lists.
     await caughtUp()
     const seen = watch(founder(at, otherWayTo(objects)))
     await at.mesh.clock.run(LEASE_MS)
@@ -1364,22 +1363,4 @@ test('[steady-holder-lists-rarely]: a mesh that wakes up after its next number w
   at.mesh.thaw(at.ids[0]!)
   await at.mesh.clock.run(6000)
   expect(at.runtimes.get(at.ids[0]!)!.parts.mesh.quota.isSuperseded).toBe(true)
-})
-
-test('[steady-holder-lists-rarely]: until finalization, the lease keeps the pace of 0.6, and survives its removals', async () => {
-  const objects = new VersionedObjects()
-  objects.markers.add('leases/999999999999')
-  const at = await meshOf(1, { ...AS_OF_0_6, archive: { objects } })
-  await at.mesh.clock.run(10_000)
-  objects.passed.clear()
-  const put = vi.spyOn(objects, 'put')
-  await at.mesh.clock.run(60_000)
-  expect(put.mock.calls.length).toBeGreaterThanOrEqual(11)
-  expect(objects.passed.size).toBe(0)
-  const successor = new ArchiveLease(objects, undefined, { now: () => 0 } as never)
-  await successor.look()
-  for (let n = 0; n < 3; n++) await successor.write('successor')
-  await objects.remove((await objects.list('leases/')).slice(2).map(({ name }) => name))
-  await at.mesh.clock.run(6000)
-  expect(at.runtimes.get(at.head)!.parts.mesh.quota.isSuperseded).toBe(true)
 })

@@ -70,7 +70,9 @@ function parse(argv: readonly string[]): Options {
     .addOption(modeOption('keyed-apps', 'indexes, workflows, connections or releases under such keys'))
     .addOption(modeOption('connections', 'each seed checks connections and intervals'))
     .addOption(modeOption('slow-links', 'each seed sends megabytes over links with rates and queues'))
-    .addOption(modeOption('mesh-versions', 'each seed upgrades a mesh of 0.6, goes back, and finalizes'))
+    .addOption(
+      modeOption('mesh-versions', 'each seed upgrades a mesh of the last release, goes back, and finalizes'),
+    )
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()

@@ -95,9 +95,3 @@ test('a partial recovery ends the boot, and leaves the shards of each journal th
   expect(at.registry(other).boots.get(boot)!.status).toBe('superseded')
   expect([at.owner('a', other), at.owner('wide-a', other)]).toEqual([host, host])
 })
-
-test('[write-by-mesh-version]: before finalization, a host fails over as a whole', async () => {
-  const { at, host, other } = await begin({ meshVersion: 1 })
-  at.mesh.kill(host)
-  expect(await outcomeWithin(at, other, 'a', 20_000)).toBe('ACTOR_UNAVAILABLE')
-})

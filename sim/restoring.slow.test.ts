@@ -8,7 +8,6 @@ import type { Runtime } from '../node/runtime.ts'
 import { EPOCH, nameOf } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { AppRun, pick, STOPS } from './app-run.ts'
-import { RELEASE_0_6 } from './mesh-versions/older-release.ts'
 
 const NAMES = [...'abcdef']
 const OPENING = 1000
@@ -213,16 +212,4 @@ test('one hot actor, or a small type, costs a small part of the archive', async 
     expect(share).toBeGreaterThan(0)
     expect(share).toBeLessThan(0.02)
   }
-})
-
-test('[no-half-transaction]: under mesh version 1, the writers of a transaction are unknown', async () => {
-  const bank = new Bank(1, 1, false)
-  bank.mesh.olderRelease = () => RELEASE_0_6
-  await bank.open()
-  const at = bank.now - 100
-  await bank.pay('a', 'give', 'b')
-  await bank.pay('c', 'post', 'd')
-  for (const name of 'ab')
-    await expect(bank.restore(at, 'Purse', name)).rejects.toThrow(/no longer knows.*force/)
-  expect(await bank.restore(at, 'Purse', 'c')).toMatchObject({ changed: { count: 1 } })
 })

@@ -83,17 +83,12 @@ test.each([
   expect(await at.tokens(caller, 'a')).toEqual(['first'])
 })
 
-test('no preload is sent before finalization, or for a shard without calls', async () => {
-  for (const [options, restMs] of [
-    [{ meshVersion: 1 }, 0],
-    [{}, 3000],
-  ] as const) {
-    const { at, owner } = await stage(options)
-    await at.mesh.clock.run(restMs)
-    const asked = onPreload(at, owner, () => {})
-    await stop(at, owner)
-    expect(asked).toEqual([])
-  }
+test('no preload is sent for a shard without calls', async () => {
+  const { at, owner } = await stage()
+  await at.mesh.clock.run(3000)
+  const asked = onPreload(at, owner, () => {})
+  await stop(at, owner)
+  expect(asked).toEqual([])
 })
 
 /** The head leaves, with 16 of 48 shards, which have had calls just now. Resolves with its hand-overs. */

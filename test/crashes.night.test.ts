@@ -7,11 +7,12 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { NEWEST_VERSION } from '../mesh/versions.ts'
 import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions, restoreMesh } from '../node/index.ts'
 import { addressesOf, isWhole, secretOf, soon, tempDir } from '../node/net/trust/test-support/nodes.ts'
 import { CrashImages } from '../node/peer/test-support/crash-images.ts'
-import { installed } from './releases/installed.ts'
+import { installed, LAST_RELEASE } from './releases/installed.ts'
 
 vi.setConfig({ testTimeout: 600_000 })
 
@@ -182,7 +183,7 @@ test('rescue', async () => {
 
 test('upgrade finalize', async () => {
   const site = new Site()
-  const old = createRequire(import.meta.url)(join(await installed('0.6'), 'node/index.ts'))
+  const old = createRequire(import.meta.url)(join(await installed(LAST_RELEASE), 'node/index.ts'))
   const founder: MeshNode = await old.createNode({ dataDir: join(site.folder, 'a'), logger: silent })
   await founder.kv.put('orders', 42)
   await founder.leave()
@@ -192,7 +193,7 @@ test('upgrade finalize', async () => {
     async () => {
       const a = await site.start('a')
       await expectOrders(a)
-      expect(await a.admin.upgrade.finalize()).toMatchObject({ meshVersion: 2 })
+      expect(await a.admin.upgrade.finalize()).toMatchObject({ meshVersion: NEWEST_VERSION })
     },
   )
 })

@@ -10,31 +10,14 @@ import { openFile, renameWhenFree, syncDirectory } from '../store/files.ts'
 export type ByteSink = (bytes: Uint8Array) => Promise<void>
 
 /** The file is private, and belongs to this process's user. Resolves like `fill`. */
-export function writeWhole<Result>(
+export async function writeWhole<Result>(
   name: string,
   fill: (write: ByteSink) => Promise<Result>,
-): Promise<Result> {
-  return replaceWhole(name, async (draft) => {
-    const handle = await openFile(draft, 'wx', 0o600)
-    try {
-      const result = await fill((bytes) => handle.writeFile(bytes))
-      await handle.sync()
-      return result
-    } finally {
-      await handle.close()
-    }
-  })
-}
-
-/** `make` creates and syncs the file at the path `draft`, which is beside `name`. */
-export async function replaceWhole<Result>(
-  name: string,
-  make: (draft: string) => Promise<Result>,
 ): Promise<Result> {
   const file = await replaceable(name)
   const draft = `${file}.${randomBytes(4).toString('hex')}.part`
   try {
-    const result = await make(draft)
+    const result = await writeDraft(draft, fill)
     await renameWhenFree(draft, file)
     await syncDirectory(dirname(file))
     return result
@@ -42,6 +25,16 @@ export async function replaceWhole<Result>(
     await rm(draft, { force: true }).catch(() => {}) // The first error says why.
     throw error
   }
+}
+
+async function writeDraft<Result>(
+  draft: string,
+  fill: (write: ByteSink) => Promise<Result>,
+): Promise<Result> {
+  await using handle = await openFile(draft, 'wx', 0o600)
+  const result = await fill((bytes) => handle.writeFile(bytes))
+  await handle.sync()
+  return result
 }
 
 /** Follows symbolic links to the file, so that they stay. Throws for a device or a directory, which the file would replace. */

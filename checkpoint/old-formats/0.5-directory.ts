@@ -1,8 +1,8 @@
-// Turns a data directory of 0.5 or 0.4 into one of mesh version 2, at its first start. No block is rewritten: the logs, the
+// Turns a data directory of 0.6, 0.5 or 0.4 into one of mesh version 2, at its first start. No block is rewritten: the logs, the
 // lengths file and the write-ahead file have kept their form.
 //
 //     1. hard-state        gets the present format. From here on, the old release refuses the directory
-//     2. other files       get their present names, and those that a peer can make again are deleted
+//     2. other files       get their present names, and those that a peer can make again are deleted. Not for 0.6
 //     3. hard-state.copy   gets the present format. From here on, the directory is no old one any more
 //
 // - [lock-out-before-change] The old release is locked out before any file that it needs is changed. Otherwise it would take
@@ -13,7 +13,13 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { FORMAT_OF_0_4, FORMAT_WITH_VERSION, oldReleaseOf, VERSION_OF_OLD_FORMATS } from '../format.ts'
+import {
+  FORMAT_OF_0_4,
+  FORMAT_WITH_VERSION,
+  isOldFormat,
+  oldReleaseOf,
+  VERSION_OF_OLD_FORMATS,
+} from '../format.ts'
 import { codeOf } from '../store/errors.ts'
 import { readIfThere, renameWhenFree, replaceFile, syncDirectory } from '../store/files.ts'
 import { hardStateFilesIn } from '../store/format.ts'
@@ -42,18 +48,21 @@ export async function upgradeFiles(dataDir: string, format: number): Promise<voi
   const { hardStateVersion } = await readPromised(join(store, 'lengths'))
   const old = await readHardState([first, copy], hardStateVersion, [format, FORMAT_WITH_VERSION])
   const marks = { meshVersion: VERSION_OF_OLD_FORMATS, upgradedFrom: oldReleaseOf(format) }
-  const upgraded = { ...old, hardState: { ...old.hardState, ...marks } }
+  const upgraded = { ...old, hardState: { ...marks, ...old.hardState } } // One file may be a stale copy.
 
   if (format === FORMAT_OF_0_4) await lockOut04(dataDir)
   await replace(copy, snapshotFileOf(old, format)) // The copy may have been missing or damaged [upgrade-can-be-repeated].
   await replace(first, snapshotFileOf(upgraded)) // [lock-out-before-change]
+  if (isOldFormat(format)) await renewFiles(dataDir, format)
+  await replace(copy, snapshotFileOf(upgraded))
+}
 
+async function renewFiles(dataDir: string, format: number): Promise<void> {
+  const store = join(dataDir, 'store')
   await renameBlockFiles(join(store, 'segments'))
   if (format === FORMAT_OF_0_4) for (const name of INFO_FILES) await renameInfoFile(join(dataDir, name))
   for (const name of OBSOLETE) await rm(join(dataDir, name), { recursive: true, force: true })
   for (const directory of [store, dataDir]) await syncDirectory(directory)
-
-  await replace(copy, snapshotFileOf(upgraded))
 }
 
 const replace = async (path: string, bytes: Uint8Array): Promise<void> =>

@@ -1,12 +1,12 @@
 // A command's files are the command's: it writes and reads them as its own user, in its own folders. The node, which may see other
 // ones, sends and gets their bytes (node/ops/control/file-routes.ts).
 
-import { createReadStream, existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { createReadStream, mkdtempSync, rmSync } from 'node:fs'
 import { stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { checkAddress, isInBucket } from '../../checkpoint/archive/address.ts'
-import { replaceWhole, writeWhole } from '../../checkpoint/archive/whole-file.ts'
+import { writeWhole } from '../../checkpoint/archive/whole-file.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
 import type { SentBackup } from '../../node/ops/control/file-routes.ts'
 import { identityOf } from '../../node/ops/control/location.ts'
@@ -18,16 +18,6 @@ import { EXIT } from './exit-codes.ts'
 /** In place of a file's name: standard input or output. */
 export const PIPE = '-'
 
-/** The node runs 0.6, which knows only paths. */
-export const isOfOldNode = (error: unknown): boolean =>
-  error instanceof ControlError && error.code === 'UNKNOWN_ROUTE'
-
-export interface ReceivedBackup {
-  readonly backup: SentBackup
-  /** The node runs 0.6, and has written the file itself. */
-  readonly isWrittenByNode: boolean
-}
-
 /** Resolves when the file and its folder are synced. `elsewhere` says how to choose another folder. */
 export async function receiveBackup(
   run: CommandRun,
@@ -37,27 +27,10 @@ export async function receiveBackup(
     signal,
     ...key
   }: { readonly elsewhere: string; readonly signal?: AbortSignal; readonly key?: string },
-): Promise<ReceivedBackup> {
+): Promise<SentBackup> {
   const control = run.services.control(run.options().dataDir)
-  const askOldNode = async (draft: string): Promise<SentBackup> => {
-    const advice = `The node runs an older release, which writes the file itself. ${elsewhere} that the node can write to and sees too, such as its data directory`
-    const written = control.send('POST /v1/backup', { file: draft, ...key })
-    const { file: _, ...backup } = await written.catch((error: ControlError) =>
-      Promise.reject(error.code === 'BAD_INPUT' ? new UsageError(`${error.message}. ${advice}`) : error),
-    )
-    if (existsSync(draft)) return backup
-    throw new UsageError(
-      `there is no backup, because the node sees another folder at ${dirname(draft)}, where it has left ${draft}. ${advice}`,
-    )
-  }
   try {
-    return await writeWhole(file, (write) => control.backup(key, write, signal)).then(
-      (backup) => ({ backup, isWrittenByNode: false }),
-      async (error: unknown) => {
-        if (!isOfOldNode(error)) throw error
-        return { backup: await replaceWhole(file, askOldNode), isWrittenByNode: true }
-      },
-    )
+    return await writeWhole(file, (write) => control.backup(key, write, signal))
   } catch (cause) {
     if (cause instanceof ControlError || cause instanceof UsageError || signal?.aborted) throw cause
     throw new UsageError(
@@ -149,12 +122,7 @@ export async function withSourceAtNode<Result>(
 ): Promise<Result> {
   if (isInBucket(address)) return use(address)
   const control = run.services.control(run.options().dataDir)
-  const seen = await control.send('POST /v1/files/look', { path: address }).catch((error: unknown) => {
-    if (!isOfOldNode(error)) throw error
-    throw new UsageError(
-      `the node runs an older release, which may see another file at ${address}. Restart it with this release, or use the command of its own`,
-    )
-  })
+  const seen = await control.send('POST /v1/files/look', { path: address })
   if (seen.identity !== undefined && seen.identity === identityOf(address)) return use(address)
   const own = await stat(address).catch((error: Error) => error)
   if (own instanceof Error) {

@@ -22,7 +22,6 @@ import {
   journalsLeftBy,
   journalsToEnd,
   needsRecovery,
-  PARTIAL_RECOVERY_SINCE,
   type RecoveryScope,
   shardsRecoveredBy,
 } from '../registry/recover.ts'
@@ -301,7 +300,7 @@ export class Reconciler {
         this.#waitingSince.delete(boot)
       }
     this.#settleRecoveries()
-    if (state.version >= PARTIAL_RECOVERY_SINCE) this.#settlePartly(state)
+    this.#settlePartly(state)
   }
 
   /** May be wrong without harm: the seals fence a boot that still runs, so its shards never run twice. */

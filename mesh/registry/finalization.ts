@@ -1,5 +1,4 @@
-// How the mesh version rises. A peer of 0.6 knows nothing of it, and cannot survive an unknown command. So the steps are
-// optional fields of `noop`, which 0.6 applies as if they were not there:
+// How the mesh version rises. The steps are optional fields of the command `noop`:
 //
 //     knows      a boot says the newest version of its release. `admit` clears that, so a peer that goes back counts
 //     finalize   an admin sets `nextVersion`, if all listed peers know it. From here on, there is no way back
@@ -7,10 +6,10 @@
 //
 // - [mark-before-rise] `version` rises only when every listed peer is marked. Otherwise two replicas with new blocks could go
 //   back to the older release, and form a quorum that misreads them.
-// - [marked-host-resumes-finalization] A marked host sets `nextVersion` again. A head of 0.6 or a rescue may have lost it, and
-//   the registry of a release before 0.6 never had it, while the mark already locks the older release out.
-// - [noop-always-succeeds] No step is rejected, because 0.6 would remember another result for the same command. The issuer
-//   reads the outcome from the table.
+// - [marked-host-resumes-finalization] A marked host sets `nextVersion` again. A rescue may have lost it, and the registry
+//   of a mesh that was stopped for its upgrade never had it, while the mark already locks the older release out.
+// - [noop-always-succeeds] No step is rejected, because each release must remember the same result for it. The issuer reads
+//   the outcome from the table.
 
 import { type BootId, peerOfBoot } from '../ids.ts'
 import { knownVersion } from '../versions.ts'

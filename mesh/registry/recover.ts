@@ -36,9 +36,6 @@ import type {
   ShardReport,
 } from './types.ts'
 
-/** The first mesh version with [class-recovers-alone]. */
-export const PARTIAL_RECOVERY_SINCE = 2
-
 /** How many journals that ended with loss are remembered, so that longer copies of them are kept: the newest. */
 const MAX_CUT_JOURNALS = 4096
 

@@ -318,7 +318,7 @@ export interface NodeStatus {
   readonly archive?: ArchiveStatus
   /** While live processes with the same classes run different releases, such as `1 of 3 on v2, 2 on v1`; left out otherwise. */
   readonly rollOut?: string
-  /** The peers' releases of actor-mesh, and the mesh version. Left out until the peer knows the registry, and by a holder of 0.6. */
+  /** The peers' releases of actor-mesh, and the mesh version. Left out until the peer knows the registry. */
   readonly upgrade?: UpgradeStatus
   /** The migrations that wait, run or have failed, and downgrades until their rollback is over. Left out if there is none. */
   readonly migrations?: readonly MigrationStatus[]
@@ -331,7 +331,7 @@ export interface NodeStatus {
   readonly retained?: { readonly bytes: number; readonly since: number }
   /** Sentences for people about what is wrong, including the risks that are not intended, and the warnings of attached processes. */
   readonly warnings: readonly string[]
-  /** The holder's own warnings as data. `admin.metrics()` has those of all processes. Left out if there is none, and by a holder of 0.6. */
+  /** The holder's own warnings as data. `admin.metrics()` has those of all processes. Left out if there is none. */
   readonly warningDetails?: readonly WarningDetail[]
   readonly uptimeMs: number
   /** Bytes. */

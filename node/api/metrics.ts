@@ -34,7 +34,7 @@ export interface MeasuredPeer {
   readonly actors: readonly BusyActor[]
   /** Sentences for people, as in `admin.status()`, but without the errors of apps. */
   readonly warnings: readonly string[]
-  /** The same as data. Left out if there is none, and by a peer of 0.6. */
+  /** The same as data. Left out if there is none. */
   readonly warningDetails?: readonly WarningDetail[]
   /** As in its `admin.status()`. */
   readonly indexes?: readonly IndexNotice[]

@@ -13,7 +13,7 @@ export interface UpgradeStatus {
    * `admin.upgrade.finalize` is possible. `finalizing`: it has begun, and there is no way back.
    */
   readonly phase: 'current' | 'waiting' | 'ready' | 'finalizing'
-  /** The release of actor-mesh on this machine, and on each that it has a link to. 0.6 does not tell its last digit. */
+  /** The release of actor-mesh on this machine, and on each that it has a link to. */
   readonly releases: readonly { readonly peer: PeerRef; readonly release: string }[]
   readonly waitsFor: readonly UpgradeObstacle[]
   /** What this release offers only after finalization. */
@@ -27,7 +27,7 @@ export interface UpgradeObstacle {
   readonly peer: PeerRef
   /**
    * `older`: it runs an older release. `absent`: it does not run, and has to be started or removed. `unconfirmed`: it has not told
-   * the registry of its release or its progress yet, as happens for a moment, or while the head runs 0.6.
+   * the registry of its release or its progress yet, as happens for a moment.
    */
   readonly why: 'older' | 'absent' | 'unconfirmed'
 }

@@ -17,11 +17,13 @@
 // - [sole-process-has-one-peer] Two peers in one process cost more than one. So a new holder retires its attached peer if that runs
 //   no actors, or if a reload has left no other server. After a crash it does not, and its actors stay in memory.
 
+import { join } from 'node:path'
 import { type Duplex, duplexPair } from 'node:stream'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { StoreGoneError } from '../../checkpoint/store/errors.ts'
+import { oldFormatOf } from '../../checkpoint/store/format.ts'
 import { machineOf } from '../../mesh/ids.ts'
-import { FIRST_VERSION } from '../../mesh/versions.ts'
+import { OLDEST_VERSION } from '../../mesh/versions.ts'
 import { CLOSE } from '../api/close.ts'
 import { MeshError } from '../api/errors.ts'
 import type { LeaveOutcome, NodeOptions } from '../api/node.ts'
@@ -53,6 +55,7 @@ import type { AttachedNode } from '../peer/attached-node.ts'
 import { type CheckedOptions, readOptions } from '../peer/checked-options.ts'
 import { startPeer } from '../peer/create-node.ts'
 import type { HolderLock } from '../peer/directory/holder-lock.ts'
+import { heldByOldRelease } from '../peer/directory/holder-lock.ts'
 import { readMembership } from '../peer/directory/peer-file.ts'
 import { newNonce } from '../peer/directory/process-folders.ts'
 import { JOIN_TIMEOUT_MS } from '../peer/joining.ts'
@@ -150,7 +153,7 @@ export class Tenancy {
     this.#options = options
     this.#init = init
     this.#hello = {
-      ...ATTACH_PROTOCOL.offer(FIRST_VERSION),
+      ...ATTACH_PROTOCOL.offer(OLDEST_VERSION),
       nonce: newNonce(),
       candidate: candidateOf(options, this.checked.release, classes),
       hasArchiveKey: this.checked.archive?.cipher !== undefined,
@@ -353,6 +356,10 @@ export class Tenancy {
   }
 
   async #startAttached({ machine, isVisitor }: HolderWelcome): Promise<AttachedNode> {
+    const { dataDir } = this.checked
+    // A holder of this release has upgraded the directory before it answers [no-link-below-oldest].
+    const format = await oldFormatOf(join(dataDir, 'store'))
+    if (format !== undefined) throw heldByOldRelease(dataDir, format)
     const mayWrite = this.#init.lock.refusal === undefined
     const { startAttachedPeer } = await import('../peer/attached-node.ts') // A process alone never needs it.
     const peer = await startAttachedPeer(this.#options, this.checked, {

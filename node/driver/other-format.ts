@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { releaseOf } from '../../checkpoint/format.ts'
+import { FORMAT_OF_0_6, releaseOf } from '../../checkpoint/format.ts'
 import { oldFormatOf, otherFormatOf } from '../../checkpoint/store/format.ts'
 import { MeshError } from '../api/errors.ts'
 
@@ -13,13 +13,22 @@ export async function refuseOtherFormat(dataDir: string): Promise<void> {
   )
 }
 
-/** Also rejects for a directory of 0.4 or 0.5. Only the start of a peer may use that, because it upgrades the directory first. */
-export async function refuseOtherOrOldFormat(dataDir: string): Promise<void> {
+/**
+ * Also rejects for a directory from before mesh version 2, unless it has the format `allowed`. Only the start of a peer may
+ * use such a directory, because it upgrades the directory first.
+ */
+export async function refuseOtherOrOldFormat(dataDir: string, allowed?: number): Promise<void> {
   await refuseOtherFormat(dataDir)
   const format = await oldFormatOf(join(dataDir, 'store'))
-  if (format === undefined) return
+  if (format === undefined || format === allowed) return
   throw new MeshError(
     'DATA_DIR_OTHER_FORMAT',
-    `${dataDir} was written by ${releaseOf(format)}. Nothing was changed. To upgrade it, stop all peers of the mesh, and start each with this release. There is no way back, so first make a backup with the old one`,
+    `${dataDir} was written by ${releaseOf(format)}. Nothing was changed. To upgrade it, ${howToUpgrade(format)}. There is no way back, so first make a backup with the old release`,
   )
 }
+
+/** A clause of advice for a mesh whose directories have that old format. */
+export const howToUpgrade = (format: number): string =>
+  `stop all peers and processes of the mesh, and then start each with this release${
+    format === FORMAT_OF_0_6 ? '. Or, without a stop, roll out 0.7 and run "mesh upgrade finalize" first' : ''
+  }`

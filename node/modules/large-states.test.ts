@@ -2,14 +2,10 @@
 
 import { expect, test, vi } from 'vitest'
 import { actorKey } from '../../mesh/ids.ts'
-import { FIRST_VERSION } from '../../mesh/versions.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import { type Change, index } from '../api/indexes.ts'
-import { toSend } from '../kernel/activation/run/system-calls.ts'
-import { replaceState } from '../kernel/admin/replace-state.ts'
 import { type InternalOptions, NO_HUGE_STATES } from '../kernel/call/internal-options.ts'
-import { IMPORT } from '../kernel/type/reserved.ts'
 import type { RuntimeLimits } from '../limits/runtime-limits.ts'
 import { sleep } from '../ports/timing.ts'
 import { STATES, type StatesRequest } from './queries/query-requests.ts'
@@ -123,7 +119,7 @@ test('[parcels-take-turns], [parcel-is-let-go]: readers that never fetch cost on
     const asked = { actors, want: { kind: 'states' }, isBackground: false, ticketWithinMs } as const
     return mesh.await(peer.ask(mesh.node('a').peer.self, STATES, asked, 3000))
   }
-  // A reader of 0.6 knows no tickets.
+  // This reader takes no ticket.
   expect(await ask('large')).toBeInstanceOf(Uint8Array)
   expect(hostParcels.bytes).toBe(0)
   for (let n = 0; n < 3; n++) await ask('large', 3000)
@@ -157,16 +153,6 @@ test('an import and a restore give an actor a huge state', async () => {
   expect(await restore()).toMatchObject({ unchanged: { count: 1 } })
   expect(await mesh.await(runtime.ref(Page, 'old').isFilled(HUGE))).toBe(true)
   expect(runtime.parts.parcels.bytes).toBe(0)
-})
-
-test('[write-by-mesh-version]: no owner gets a ticket while it may run 0.6', async () => {
-  const { mesh, runtime } = await stage({})
-  const { parts } = runtime
-  const registry = { ...mesh.registry, version: FIRST_VERSION }
-  const older = { ...parts, mesh: { ...parts.mesh, registry, catchUp: async () => {} } }
-  const sent = toSend({ state: { text: textOf(MAX_BYTES) }, version: 0, fields: [] })
-  const replaced = replaceState(older, runtime.target(Page, 'a'), IMPORT, sent)
-  await expect(replaced).rejects.toThrow('Run "mesh upgrade finalize"')
 })
 
 test('a huge state is migrated, and a feed has it in the new shape', async () => {

@@ -22,10 +22,12 @@ export async function finalizeUpgrade(
   if (status().phase === 'current') return { meshVersion: NEWEST_VERSION, isRaised: false }
   await checkAdmin(driver, 'finalizing an upgrade')
   const mayClear = (): boolean => status().waitsFor.some(({ why }) => why !== 'older')
-  await until(() => status().phase !== 'waiting' || !mayClear(), CONFIRMATION_MS)
+  // After an upgrade with a stop, the rise to an earlier version may still be under way.
+  const hasBegun = (): boolean => driver.registry!.nextVersion === NEWEST_VERSION
+  await until(() => hasBegun() || !mayClear(), CONFIRMATION_MS)
   if (status().phase === 'ready') await commit(driver, { kind: 'noop', finalize: NEWEST_VERSION })
   // The registry ignores the command if a peer has restarted meanwhile [noop-always-succeeds].
-  if (driver.registry!.nextVersion < NEWEST_VERSION) throw notBegun(status())
+  if (!hasBegun()) throw notBegun(status())
   await until(() => status().phase === 'current' || driver.isStopped, MARKING_MS)
   if (status().phase === 'current') return { meshVersion: NEWEST_VERSION, isRaised: true }
   throw new MeshError('MESH_UNAVAILABLE', `${status().text}. It then ends by itself`, { executed: 'unknown' })
@@ -33,6 +35,6 @@ export async function finalizeUpgrade(
 
 function notBegun({ phase, waitsFor, text }: UpgradeStatus): MeshError {
   const code = waitsFor.some(({ why }) => why === 'older') ? 'INCOMPATIBLE_VERSION' : 'MESH_UNAVAILABLE'
-  const why = phase === 'waiting' ? text : 'a peer has just restarted. Try again'
+  const why = phase === 'ready' ? 'a peer has just restarted. Try again' : text
   return new MeshError(code, `nothing was changed, because ${why}`, { executed: 'no' })
 }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { runMeshVersions } from './run.ts'
 
-test('under random faults, 0.6 computes the same from each block until the mesh is finalized', async () => {
+test('under random faults, the last release computes the same from each block until the mesh is finalized', async () => {
   let compared = 0
   for (let seed = 1; seed <= 12; seed++) {
     const { problems, met } = await runMeshVersions(seed)

@@ -1,7 +1,7 @@
 // Runs the real code of the last release beside a simulated mesh, for as long as that release could be one of its peers.
 //
 // It checks [write-by-mesh-version]: the last release computes the same results and the same table from each committed block,
-// and can read each message. Between 0.6 and a newer peer, nothing compares the tables at run time.
+// and can read each message. At run time, peers compare only a checksum of the owners.
 
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
@@ -11,7 +11,7 @@ import * as apply from '../../mesh/registry/apply.ts'
 import * as blocks from '../../mesh/registry/blocks.ts'
 import * as state from '../../mesh/registry/state.ts'
 import type { CommandResult } from '../../mesh/registry/types.ts'
-import { FIRST_VERSION } from '../../mesh/versions.ts'
+import { OLDEST_VERSION } from '../../mesh/versions.ts'
 import * as codec from '../../node/net/transport/codec.ts'
 import { installed, LAST_RELEASE } from '../../test/releases/installed.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -41,7 +41,7 @@ class Replay {
     this.#reader = new code.BlockReader(code.registryCodec)
   }
 
-  /** What the block results in, without the fields that only the finalization uses. */
+  /** What the block results in. */
   next(block: Uint8Array): Record<string, unknown> {
     const read = this.#reader.next(block)
     if (read && 'table' in read) this.table = read.table
@@ -49,13 +49,8 @@ class Replay {
     if (table === undefined) return {}
     const commands = read && 'commands' in read ? read.commands : []
     const results: CommandResult[] = commands.map((issued) => this.#code.applyIssued(table, issued))
-    const {
-      version: _,
-      nextVersion: __,
-      ...encoded
-    } = this.#code.encodeRegistry(table) as Record<string, unknown>
-    const peers = [...table.peers.values()].map(({ knows: _, marked: __, ...entry }) => entry)
-    return { ...encoded, peers, results, commands: commands.map(({ command }) => command.kind) }
+    const encoded = this.#code.encodeRegistry(table) as object
+    return { ...encoded, results, commands: commands.map(({ command }) => command.kind) }
   }
 }
 
@@ -92,7 +87,7 @@ export class Shadow {
     for (const block of committed.slice(log.length)) {
       log.length++
       const present = log.present.next(block)
-      if (log.present.table?.version !== FIRST_VERSION && log.present.table !== undefined) continue
+      if ((log.present.table?.nextVersion ?? 0) > OLDEST_VERSION) continue
       const last = log.last.next(block)
       const differing = Object.keys({ ...present, ...last }).filter(
         (field) => !isDeepStrictEqual(present[field], last[field]),

@@ -1,7 +1,7 @@
 // The simulated peers that run a program. Each has a real runtime and a real node, and simulated threads for isolated actors.
 // One further peer has neither actors nor replicas, and stands for an app or an operator that outlives the faults.
 //
-// In an upgrade, a peer of the last release has that release's real runtime, on the present protocol as sim/mesh-versions disguises it.
+// In an upgrade, a peer of the last release has that release's real runtime, on the present protocol, held at that release's mesh version.
 
 import { openMemoryStore } from '../../checkpoint/store/memory-store.ts'
 import { type ActorKey, type PeerId, peerId, peerOfBoot } from '../../mesh/ids.ts'
@@ -18,7 +18,6 @@ import { nameOf, rowsOf, SimMesh, type SimPeer } from '../../testnet/in-process/
 import { isRecovered } from '../../testnet/in-process/recovered.ts'
 import { randomHex, seededRandom } from '../../testnet/random.ts'
 import type { SimBackup } from '../backup.ts'
-import { RELEASE_0_6 } from '../mesh-versions/older-release.ts'
 import { SimWorkers } from '../sim-worker.ts'
 import { classesOf } from './actors.ts'
 import { type Library, PRESENT } from './library.ts'
@@ -100,7 +99,7 @@ export class Cluster {
         canKeep: id !== CLIENT,
       }),
     })
-    this.sim.olderRelease = () => (this.#library === PRESENT ? undefined : RELEASE_0_6)
+    this.sim.isOlder = () => this.#library !== PRESENT
     this.sim.network.maxDelayMs = MESSAGE_MS
     this.sim.network.traceService = () => this.time.busy()
     this.sim.onDiskOperation = () => this.time.busy()

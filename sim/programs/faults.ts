@@ -182,7 +182,7 @@ export class Faults {
     return this.#takeAll(fault, this.#cluster.all, () => this.#deploy(this.#cluster.all))
   }
 
-  /** Leaves the rest to the present code. The last release hangs in some programs, and those have to end too. */
+  /** Leaves the rest to the present code. */
   async completeUpgrade(): Promise<void> {
     if (!this.struck.includes('finalization')) await this.#finalize({ kind: 'finalization', at: '' })
   }

@@ -131,7 +131,7 @@ class Play {
   async #story() {
     await this.#cluster.found()
     for (const op of this.#ops) if (op.kind !== 'job') this.#track(this.#app.perform(op))
-    await this.#quiet(this.#program.upgrades)
+    await this.#quiet()
     if (this.#program.upgrades) {
       await this.#faults.completeUpgrade()
       await this.#quiet()
@@ -165,13 +165,11 @@ class Play {
       })
   }
 
-  /** `mayHang`: the last release runs, whose hanging work has to end only after the upgrade. */
-  async #quiet(mayHang = false): Promise<void> {
+  async #quiet(): Promise<void> {
     const { time } = this.#cluster
     const end = time.now + LONGEST_MS
     time.stirred()
     while (this.#open > 0 || time.quietMs < QUIET_MS) {
-      if (time.now > end && mayHang) return
       if (time.now > end) return void this.#troubles.push('a request, a fault or some work never ends')
       await time.idle(QUIET_MS - (time.quietMs % QUIET_MS) + 1)
     }

@@ -14,7 +14,7 @@ import { randomInt } from 'node:crypto'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { withSystemPath } from '../../testnet/packets/namespace.ts'
-import { installed, PRESENT } from '../releases/installed.ts'
+import { installed, LAST_RELEASE, PRESENT } from '../releases/installed.ts'
 import { FILE_SYSTEMS, missingFor } from './needs.ts'
 import type { Plan } from './rig.ts'
 import { STORIES } from './stories.ts'
@@ -56,7 +56,7 @@ if (missing.length > 0)
     `This needs ${missing.join(', ')}. "Power cuts" in CONTRIBUTING.md says how to install the programs.`,
   )
 
-await installed('0.6') // The rig has no network to do that.
+await installed(LAST_RELEASE) // The rig has no network to do that.
 
 const isolated = ['--net', '--mount', '--pid', '--mount-proc', '--fork', '--kill-child'] // [rig-leaves-nothing]
 const rig = [process.execPath, join(import.meta.dirname, 'rig.ts'), JSON.stringify(plan)]

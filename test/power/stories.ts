@@ -5,8 +5,8 @@ import { randomBytes } from 'node:crypto'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { FIRST_VERSION, NEWEST_VERSION } from '../../mesh/versions.ts'
-import { installed } from '../releases/installed.ts'
+import { NEWEST_VERSION, OLDEST_VERSION } from '../../mesh/versions.ts'
+import { installed, LAST_RELEASE } from '../releases/installed.ts'
 import { crashImage } from './image.ts'
 import { BUILT } from './machine.ts'
 import { allEnded, inTime, type Site, until } from './site.ts'
@@ -141,14 +141,14 @@ const finalization: Story = {
   flushes: 20,
   async prepare(site) {
     const version = async () => (await site.first.peer.ask('see')).status.upgrade?.meshVersion
-    const oldRelease = [join(await installed('0.6'), 'node/index.ts')]
+    const oldRelease = [join(await installed(LAST_RELEASE), 'node/index.ts')]
     for (const program of [oldRelease, BUILT]) {
       for (const machine of site.machines) machine.program = program
       await site.each((machine) => machine.kill())
       await site.whole()
       await site.load(20)
     }
-    assert.equal(await version(), FIRST_VERSION)
+    assert.equal(await version(), OLDEST_VERSION)
     return {
       act: () => allEnded([site.command(site.first.peer.ask('finalize')), site.load(8)]),
       async check() {

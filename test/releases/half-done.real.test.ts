@@ -1,4 +1,4 @@
-// The real 0.6, 0.5 and 0.4 are killed in the middle of each kind of work, and the present code ends that work once, or leaves a dead
+// The real releases since 0.4 are killed in the middle of each kind of work, and the present code ends that work once, or leaves a dead
 // letter (checkpoint/old-formats/old-work.ts). half-done/app.ts shows where the work stands still.
 
 import { copyFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -301,42 +301,50 @@ test('[old-work-noted-first] a backup and a new archive from the first moments o
   }
 })
 
-test('[work-keeps-its-version] the half-done work of 0.6 ends once, under its first keys, after a finalization', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'half-done-'))
-  const payments = join(folder, 'payments')
-  const peers: PeerProcess[] = []
-  onTestFinished(async () => {
-    await Promise.all(peers.map((peer) => peer.kill()))
-    rmSync(folder, { recursive: true, force: true })
-  })
-  async function start(code: Code, stops: Setup['stops']): Promise<PeerProcess> {
-    const codeFolder = code === 'present' ? PRESENT : await installed(code)
-    const options = { dataDir: join(folder, 'data') }
-    const peer = new PeerProcess({ code, folder: codeFolder, options, payments, stops })
-    peers.push(peer)
-    await peer.serving
-    return peer
-  }
-  const { 'retry of a dead letter': _, ...kinds } = { ...KINDS, ...COMPUTATIONS } as typeof KINDS
-  const pieces = Object.entries(kinds).flatMap(([kind, begin]) =>
-    (['between', 'deep'] as const).map((point): Piece => ({ name: `${kind}, ${point}`, point, begin })),
-  )
+test.each(['0.7', '0.6'] as const)(
+  '[work-keeps-its-version] the half-done work of %s ends once, under its first keys, after a finalization',
+  async (release) => {
+    const folder = mkdtempSync(join(tmpdir(), 'half-done-'))
+    const payments = join(folder, 'payments')
+    const peers: PeerProcess[] = []
+    onTestFinished(async () => {
+      await Promise.all(peers.map((peer) => peer.kill()))
+      rmSync(folder, { recursive: true, force: true })
+    })
+    async function start(code: Code, stops: Setup['stops']): Promise<PeerProcess> {
+      const codeFolder = code === 'present' ? PRESENT : await installed(code)
+      const options = { dataDir: join(folder, 'data') }
+      const peer = new PeerProcess({ code, folder: codeFolder, options, payments, stops })
+      peers.push(peer)
+      await peer.serving
+      return peer
+    }
+    const { 'retry of a dead letter': _, ...kinds } = {
+      ...KINDS,
+      ...COMPUTATIONS,
+      ...(release === '0.6' && { 'checkpoint of a second method': send('computeWithin') }),
+    } as typeof KINDS
+    const pieces = Object.entries(kinds).flatMap(([kind, begin]) =>
+      (['between', 'deep'] as const).map((point): Piece => ({ name: `${kind}, ${point}`, point, begin })),
+    )
 
-  const old = await start('0.6', stopsOf(pieces))
-  await Promise.all(pieces.map(({ name, begin }) => begin(old, name)))
-  await standsStill(old, stopsOf(pieces))
-  await old.kill()
+    const old = await start(release, stopsOf(pieces))
+    await Promise.all(pieces.map(({ name, begin }) => begin(old, name)))
+    await standsStill(old, stopsOf(pieces))
+    await old.kill()
 
-  const upgraded = await start('present', stopsOf(pieces.map(({ name }) => ({ name, point: 'before' }))))
-  expect(await upgraded.at('node.admin.upgrade.finalize')).toMatchObject({ isRaised: true })
-  await upgraded.kill()
+    const upgraded = await start('present', stopsOf(pieces.map(({ name }) => ({ name, point: 'before' }))))
+    expect(await upgraded.at('node.admin.upgrade.finalize')).toMatchObject({ isRaised: true })
+    await upgraded.kill()
 
-  const peer = await start('present', {})
-  for (const { name } of pieces) {
-    await eventually(async () => expect(await peer.call('Root', name, 'all'), name).toEqual(['ended']))
-    expect(await peer.call('Log', name, 'all'), name).toEqual(ALL_WRITES)
-  }
-  const paid = new Set(readFileSync(payments, 'utf8').trim().split('\n'))
-  const purposes = new Set([...paid].map((line) => (JSON.parse(line) as string[])[0]))
-  expect([paid.size, purposes.size]).toEqual([2 * pieces.length, 2 * pieces.length])
-}, 600_000) // The first run installs the release.
+    const peer = await start('present', {})
+    for (const { name } of pieces) {
+      await eventually(async () => expect(await peer.call('Root', name, 'all'), name).toEqual(['ended']))
+      expect(await peer.call('Log', name, 'all'), name).toEqual(ALL_WRITES)
+    }
+    const paid = new Set(readFileSync(payments, 'utf8').trim().split('\n'))
+    const purposes = new Set([...paid].map((line) => (JSON.parse(line) as string[])[0]))
+    expect([paid.size, purposes.size]).toEqual([2 * pieces.length, 2 * pieces.length])
+  },
+  600_000,
+) // The first run installs the release.

@@ -1,12 +1,12 @@
 // A pass over the change feed with `follow: false`, while the mesh changes under it.
 
-import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { actorKey } from '../../mesh/ids.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { Change } from '../../node/api/indexes.ts'
 import { PastLogs } from '../../node/modules/past/index.ts'
-import { NameLists } from '../../node/modules/queries/index.ts'
 import { Background } from '../../node/scheduling/background.ts'
+import { cursorOf, textOfCursor } from '../../node/test-support/formats-of-modules.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 import { runtimeMesh } from './test-support/runtime-mesh.ts'
 
@@ -105,11 +105,12 @@ test('overlapping calls of next get each change once', async () => {
 })
 
 describe.each(['shards', 'journals'])('[finite-pass-keeps-cut], [finite-pass-names-once], by %s', (way) => {
-  beforeEach(() => {
+  /** Where a first pass begins. A cursor that has entered a journal, as those of 0.6 have, goes on through the journals. */
+  async function start(mesh: TestMesh): Promise<string | undefined> {
     if (way === 'shards') return undefined
-    const list = vi.spyOn(NameLists.prototype, 'of').mockResolvedValue(undefined)
-    return () => list.mockRestore()
-  })
+    const { era, known, first } = cursorOf((await pass(mesh)).changes[0]!.cursor)
+    return textOfCursor({ era, known, first, read: [2, [[1, 0]]] })
+  }
 
   const FAULTS = {
     'a deployment': (mesh: TestMesh) => mesh.deploy(),
@@ -126,7 +127,7 @@ describe.each(['shards', 'journals'])('[finite-pass-keeps-cut], [finite-pass-nam
     'through %s, no actor comes twice, and no later one',
     async (_, fault) => {
       const mesh = await stage()
-      const { names, cursor } = await pass(mesh, undefined, async () => {
+      const { names, cursor } = await pass(mesh, await start(mesh), async () => {
         await setAll(mesh, ['later'], 1)
         await fault(mesh)
         await mesh.advance('10 seconds')
@@ -143,7 +144,7 @@ describe.each(['shards', 'journals'])('[finite-pass-keeps-cut], [finite-pass-nam
       const scan = vi.spyOn(PastLogs.prototype, 'scan')
       onTestFinished(() => scan.mockRestore())
       if (!isRetained) scan.mockResolvedValue([])
-      const first = await pass(mesh, undefined, async () => {
+      const first = await pass(mesh, await start(mesh), async () => {
         await setAll(mesh, NAMES, 2)
         await mesh.deploy()
         await mesh.advance('10 seconds')

@@ -7,13 +7,12 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { MemoryTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Capabilities } from '../../mesh/capabilities.ts'
 import type { MeshEvent } from '../../mesh/effect.ts'
-import type { Codec } from '../../mesh/env.ts'
 import { isAttached, machineOf, type PeerId, peerId } from '../../mesh/ids.ts'
 import { InvariantError } from '../../mesh/invariant.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { hash53 } from '../../mesh/placement/hash.ts'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
-import { NEWEST_VERSION } from '../../mesh/versions.ts'
+import { NEWEST_VERSION, OLDEST_VERSION } from '../../mesh/versions.ts'
 import { DiskWatch } from '../../node/driver/disk-watch.ts'
 import { MeshDriver } from '../../node/driver/driver.ts'
 import { HolderNetwork } from '../../node/net/attached/holder-network.ts'
@@ -34,16 +33,10 @@ export interface SimPeer {
   /** Where it retains logs. */
   readonly retained: MemoryObjects
   readonly events: MeshEvent[]
-  /** It stands for an earlier release. */
+  /** It stands for the last release. */
   readonly isOlder: boolean
   frozen: boolean
   readonly held: (() => void)[]
-}
-
-/** What makes a peer stand for an earlier release of actor-mesh. */
-export interface OlderRelease {
-  readonly newestVersion: number
-  readonly codec: Codec
 }
 
 export interface SimOptions {
@@ -103,8 +96,8 @@ export class SimMesh {
   onDiskOperation: ((id: PeerId, operation: MemoryOperation) => void) | undefined
   /** Called if a store fails or turns out to be a copy. Without this function, the run fails. */
   onFatal: ((id: PeerId, error: Error) => void) | undefined
-  /** Asked at each start of a peer. Undefined: the peer has the present release. */
-  olderRelease: ((id: PeerId) => OlderRelease | undefined) | undefined
+  /** Whether the next start of that peer stands for the last release, which knows only OLDEST_VERSION. */
+  isOlder: (id: PeerId) => boolean = () => false
   /** Factor by which a peer's disk is slower than usual. */
   readonly diskSlowness = new Map<PeerId, number>()
   /** Peers that start from now on stop if their disk hangs, as real ones do. Otherwise the others have to cope with them. */
@@ -213,10 +206,10 @@ export class SimMesh {
     const folder = `${id} ${store.hardState.storeId}`
     const retained = this.#retained.get(folder) ?? new MemoryObjects()
     this.#retained.set(folder, retained)
-    const older = this.olderRelease?.(id)
-    const { codec = registryCodec, newestVersion = NEWEST_VERSION } = older ?? {}
+    const isOlder = this.isOlder(id)
+    const newestVersion = isOlder ? OLDEST_VERSION : NEWEST_VERSION
     const driver = new MeshDriver({
-      codec,
+      codec: registryCodec,
       newestVersion,
       self: id,
       store,
@@ -254,7 +247,7 @@ export class SimMesh {
       store,
       retained,
       events,
-      isOlder: older !== undefined,
+      isOlder,
       frozen: false,
       held: [],
     }

@@ -79,26 +79,20 @@ test('[walk-lists-first]: a loop that copies each actor does not meet its copies
   expect(names).toEqual(NAMES)
 })
 
-test.each([true, false])(
-  'a walk that is resumed after a deployment also brings what has changed behind it. Names listed again: %s',
-  async (isListed) => {
-    const mesh = await stage()
-    const copy = new Map<string, string>()
-    const begun = await read(mesh, copy, undefined, 100)
-    await write(mesh, ['!new', NAMES[3]!, NAMES[300]!], () => 'changed')
-    for (const name of [NAMES[4]!, NAMES[301]!]) await mesh.node.deleteActor(Note, name)
-    await mesh.deploy()
-    const list = vi.spyOn(NameLists.prototype, 'of')
-    onTestFinished(() => list.mockRestore())
-    if (!isListed) list.mockResolvedValue(undefined)
-    const rest = await read(mesh, copy, begun.at(-1)!.cursor)
-    const whole = new Map<string, string>()
-    await read(mesh, whole)
-    expect(whole.size).toBe(NAMES.length - 1)
-    expect(copy).toEqual(whole)
-    expect(await read(mesh, copy, rest.at(-1)!.cursor)).toEqual([])
-  },
-)
+test('a walk that is resumed after a deployment also brings what has changed behind it', async () => {
+  const mesh = await stage()
+  const copy = new Map<string, string>()
+  const begun = await read(mesh, copy, undefined, 100)
+  await write(mesh, ['!new', NAMES[3]!, NAMES[300]!], () => 'changed')
+  for (const name of [NAMES[4]!, NAMES[301]!]) await mesh.node.deleteActor(Note, name)
+  await mesh.deploy()
+  const rest = await read(mesh, copy, begun.at(-1)!.cursor)
+  const whole = new Map<string, string>()
+  await read(mesh, whole)
+  expect(whole.size).toBe(NAMES.length - 1)
+  expect(copy).toEqual(whole)
+  expect(await read(mesh, copy, rest.at(-1)!.cursor)).toEqual([])
+})
 
 test('a consumer that resumes after every few changes gets each actor once, and has the names listed once', async () => {
   const mesh = await stage()

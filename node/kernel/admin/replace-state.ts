@@ -4,8 +4,6 @@
 import { encodeInPieces } from '../../../checkpoint/records/codec.ts'
 import { PIECE_BYTES } from '../../../checkpoint/records/pieces.ts'
 import { ropeOf } from '../../../checkpoint/records/rope.ts'
-import { MeshError } from '../../api/errors.ts'
-import { registryOf } from '../../driver/mesh-handle.ts'
 import type { SentState } from '../activation/run/system-calls.ts'
 import { DEFAULT_TIMEOUT_MS } from '../call/long-calls.ts'
 import { SLOWEST_BYTES_PER_MS } from '../call/outgoing-call.ts'
@@ -13,24 +11,15 @@ import type { Target } from '../call/target.ts'
 import type { KernelParts } from '../host/kernel-parts.ts'
 import type { IMPORT, RESTORE } from '../type/reserved.ts'
 
-/** From this mesh version on, each owner fetches the arguments of a ticket. */
-const TICKETS_VERSION = 2
-
 /** Rejects like a call. */
 export async function replaceState(
-  { client, parcels, limits, mesh }: Pick<KernelParts, 'client' | 'parcels' | 'limits' | 'mesh'>,
+  { client, parcels, limits }: Pick<KernelParts, 'client' | 'parcels' | 'limits'>,
   target: Target,
   method: typeof RESTORE | typeof IMPORT,
   sent: SentState,
 ): Promise<unknown> {
   const args = ropeOf(encodeInPieces([sent], PIECE_BYTES))
   if (args.length <= limits.maxBytes) return client.call(target, method, [sent], { maxRetries: -1 }, 'system')
-  await mesh.catchUp() // A peer that has just started does not know the version yet.
-  if (registryOf(mesh).version < TICKETS_VERSION)
-    throw new MeshError(
-      'TOO_LARGE',
-      `the state for ${target.key} takes ${args.length} bytes, and a host of 0.6 takes only ${limits.maxBytes}. Run "mesh upgrade finalize" first`,
-    )
   const timeoutMs = DEFAULT_TIMEOUT_MS + Math.ceil(args.length / SLOWEST_BYTES_PER_MS)
   return parcels.lend(args, (ticket) =>
     client.call(target, method, [{ ticket }], { maxRetries: -1, timeoutMs }, 'system'),

@@ -14,16 +14,10 @@ import type { HostCandidate } from '../../../mesh/placement/fit.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import { isPausedForKey } from '../../../mesh/registry/rekeying.ts'
 import type { JournalEntry, ShardEntry } from '../../../mesh/registry/types.ts'
-import { FIRST_VERSION } from '../../../mesh/versions.ts'
 import { registryOf } from '../../driver/mesh-handle.ts'
 import { within } from '../../ports/timing.ts'
 import { Batches } from '../../scheduling/command-batches.ts'
-import {
-  type ComingShard,
-  MOST_PRELOADED_PER_SHARD,
-  PRELOAD,
-  PRELOAD_VERSION,
-} from '../messages/preload-request.ts'
+import { type ComingShard, MOST_PRELOADED_PER_SHARD, PRELOAD } from '../messages/preload-request.ts'
 import { FIRST_DUE } from '../storage/inventory/cold-segment-inventory.ts'
 import { DUE } from '../storage/inventory/journal-requests.ts'
 import { MOST_CACHED_BYTES } from '../storage/read/record-cache.ts'
@@ -104,8 +98,8 @@ export class Successors {
 
   /** Resolves when the successor is ready for the shard, or at the latest after `withinMs` [preload-is-optional]. */
   async preload(shard: ShardEntry, withinMs: number): Promise<void> {
-    const { mesh, journals, residents, clock } = this.#init
-    if ((registryOf(mesh).version ?? FIRST_VERSION) < PRELOAD_VERSION || withinMs <= 0) return
+    const { journals, residents, clock } = this.#init
+    if (withinMs <= 0) return
     const busy = this.busyIn(shard)
     const successor = busy.length > 0 ? this.of(shard) : undefined
     const journal = successor && this.#openJournalOf(shard)?.key

@@ -5,8 +5,6 @@ import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
 import { requestType } from '../../driver/mesh-handle.ts'
 import { singleActor } from '../../driver/registry-shapes.ts'
 
-/** The mesh version that has {@link PRELOAD}. */
-export const PRELOAD_VERSION = 2
 export const MOST_PRELOADED_PER_SHARD = 8
 
 export interface ComingShard {

@@ -6,16 +6,11 @@
 
 import { list, text, tryRead } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { FIRST_VERSION } from '../../../mesh/versions.ts'
 
 export type TransactionLink = ActorKey | readonly ActorKey[]
 
-/** A history of 0.6 would show the link as a part of the method. */
-export const withLink = (
-  label: string,
-  link: TransactionLink | undefined,
-  version = FIRST_VERSION,
-): string => (link === undefined || version === FIRST_VERSION ? label : `${label}\0${JSON.stringify(link)}`)
+export const withLink = (label: string, link: TransactionLink | undefined): string =>
+  link === undefined ? label : `${label}\0${JSON.stringify(link)}`
 
 function linkIn(json: unknown): TransactionLink {
   const link: unknown = JSON.parse(json as string)

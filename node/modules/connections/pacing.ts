@@ -7,7 +7,7 @@
 //
 // The holder writes its own time into each frame. The host adds how long after that frame's arrival its tick is due, and so
 // names the time on the holder's clock at which a frame would just make that tick. The way's delay is in that sum, and the
-// two clocks need not agree. A peer of 0.6 drops both fields, and then nothing waits.
+// two clocks need not agree.
 //
 // - [pacing-only-delays] The holder's own timer ends each wait, within `MOST_WAIT_MS`. So whatever becomes of the tick or the
 //   host, and however wrong the time is, an input is only that much later. Each input still has its own run of `onMessage`.

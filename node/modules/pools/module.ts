@@ -3,7 +3,6 @@
 import { hasMethod, versionAt } from '../../../mesh/capabilities.ts'
 import { actorKey, nameOfActor } from '../../../mesh/ids.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
-import { FIRST_VERSION } from '../../../mesh/versions.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { checkOptions, FLAG } from '../../api/option-names.ts'
@@ -34,19 +33,12 @@ export class Pools implements Module {
   }
 
   /**
-   * Rejects with INCOMPATIBLE_VERSION while the mesh may have peers of 0.6, which cannot host a job [write-by-mesh-version]. With
-   * `type`, rejects with UNKNOWN_TYPE unless a peer has such workers. Resolves with the ID of the mesh, for a job's plan.
+   * With `type`, rejects with UNKNOWN_TYPE unless a peer has such workers. Resolves with the ID of the mesh, for a job's plan.
    */
   async check(type?: string): Promise<string> {
     const { mesh } = this.#kernel.parts
-    const hasPools = (): boolean => (mesh.registry?.version ?? FIRST_VERSION) > FIRST_VERSION
     const hasWorkers = (): boolean => type === undefined || this.#hostsOf(type).length > 0
-    if (!hasPools() || !hasWorkers()) await mesh.catchUp()
-    if (!hasPools())
-      throw new MeshError(
-        'INCOMPATIBLE_VERSION',
-        'pools need mesh version 2, because a peer of 0.6 cannot run their jobs. Once all peers run this release, run "mesh upgrade finalize"',
-      )
+    if (mesh.registry === undefined || !hasWorkers()) await mesh.catchUp()
     if (!hasWorkers())
       throw new MeshError(
         'UNKNOWN_TYPE',

@@ -30,7 +30,7 @@ const RELEASE_EACH_PAGE: Amount = { count: 1, bytes: 1 }
  *
  * The workers are named `pool-0`, `pool-1` and so on, and all jobs of the class share them. Each input's result counts once, through
  * any crash or deployment. Throws BAD_INPUT, and BAD_STATE_CHANGE in a method of an actor. Its methods reject with UNKNOWN_TYPE if no
- * peer has the class, and with INCOMPATIBLE_VERSION until a mesh of 0.6 is finalized.
+ * peer has the class.
  */
 // biome-ignore lint/suspicious/noExplicitAny: any state, as a bound for inference
 export function pool<Worker extends PoolWorker<any>>(

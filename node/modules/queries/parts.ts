@@ -35,10 +35,10 @@ export interface WalkPage {
 /** Implemented and explained in feed/shard-names.ts. */
 export interface WalkNames {
   /**
-   * The page with the names that come next after `after`; it may begin earlier. `last`: a page that this walk has had. Undefined
-   * while a peer of 0.6 may own a shard. Catch up with the registry first.
+   * The page with the names that come next after `after`; it may begin earlier. `last`: a page that this walk has had.
+   * Catch up with the registry first.
    */
-  of(walk: string, type: string, after: string, last?: WalkPage): Promise<WalkPage | undefined>
+  of(walk: string, type: string, after: string, last?: WalkPage): Promise<WalkPage>
   drop(walk: string): void
   stop(): void
 }

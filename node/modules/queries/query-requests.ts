@@ -33,7 +33,7 @@ export const WATCH_WAIT_MS = 30_000
 export const NAMES_PER_BATCH = 128
 /** Names in one {@link STATES} of a scan that somebody waits for. A request costs as much as dozens of small states. */
 export const NAMES_PER_BULK = 8 * NAMES_PER_BATCH
-/** Names in one {@link STATES} of a walk, which no owner of 0.6 gets. The more it has, the more of them share a block. */
+/** Names in one {@link STATES} of a walk. The more it has, the more of them share a block. */
 export const NAMES_PER_WALK = 4 * NAMES_PER_BULK
 export const MOST_ROWS = 1000
 /** The most shared keys that the status of a unique index lists. */
@@ -126,7 +126,7 @@ export interface StatesRequest {
   readonly isFirstPass?: boolean | undefined
   /**
    * The reader fetches an answer that no frame can carry, if its ticket comes within this time. Without this field, the bytes
-   * of such a state stay empty. An owner of 0.6 ignores the field.
+   * of such a state stay empty.
    */
   readonly ticketWithinMs?: number | undefined
 }
@@ -190,7 +190,7 @@ export interface TailRequest {
   readonly changes?:
     | { readonly from: number; readonly known: JournalCut; readonly want: WantedState }
     | undefined
-  /** With `changes`: only their mentions are wanted. A writer of 0.6 sends states all the same. */
+  /** With `changes`: only their mentions are wanted. */
   readonly omitsStates?: boolean | undefined
 }
 

@@ -43,7 +43,7 @@ export const refusalText: Readonly<Record<RefusalCode, string>> = {
   OTHER_MESH:
     'the two peers belong to different meshes; a data directory stays with the mesh it first joined',
   INCOMPATIBLE_VERSION:
-    'the two peers run releases of actor-mesh without a common mesh version; install the newer release on both. After "mesh upgrade finalize" no peer can go back, and peers older than 0.6 all have to be stopped for the upgrade',
+    'the two peers run releases of actor-mesh without a common mesh version; install the newer release on both. After "mesh upgrade finalize" no peer can go back. A mesh of 0.7 must be finalized before 0.8 can join, and older ones must be stopped for the upgrade',
   EXPELLED:
     'the peer was expelled from the mesh; it can join again with a new data directory and a new invite',
   INVITE_USED: `the invite is used up; ${NEW_INVITE}, with --uses for several peers`,

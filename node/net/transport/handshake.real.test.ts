@@ -28,7 +28,8 @@ const side = (
     self,
     remote,
     trust: trustIn(secret),
-    markedVersion: 1,
+    markedVersion: 2,
+    hasRisen: false,
     introduce: () => ({
       boot: bootId(self, 'f'.repeat(32)),
       name: `name of ${self}`,
@@ -129,17 +130,23 @@ describe.each([
     ])
   })
 
-  const greeted = (offer: VersionOffer, markedVersion: number) =>
-    meet(side(dialler, listener), side(listener, dialler, { markedVersion }), (message) =>
+  const greeted = (offer: VersionOffer, own: Partial<HandshakeSide>) =>
+    meet(side(dialler, listener), side(listener, dialler, own), (message) =>
       message.kind === 'hello' ? { kind: 'hello', ...offer } : message,
     )
 
   it.each([
-    ['0.6 before finalization', { version: 7 }, 1, 1],
-    ['a peer that is not marked yet', { version: 7, newest: 8 }, 2, 2],
-    ['a newer release that still works at this version', { version: 8, newest: 99 }, 2, 93],
-  ])('opens for %s', async (_, offer, markedVersion, newestVersion) => {
-    expect((await greeted(offer, markedVersion))[1]).toMatchObject({ kind: 'open', newestVersion })
+    ['the last release before finalization', { version: 8, newest: 8 }, {}, 2],
+    ['a newcomer of 0.7 to a mesh that has risen', { version: 7, newest: 8 }, { hasRisen: true }, 2],
+    ['a peer that is not marked yet', { version: 8, newest: 9 }, { markedVersion: 3 }, 3],
+    ['a newer release that still works at this version', { version: 8, newest: 99 }, {}, 93],
+  ])('opens for %s', async (_, offer, own, newestVersion) => {
+    expect((await greeted(offer, own))[1]).toMatchObject({ kind: 'open', newestVersion })
+  })
+
+  it('[no-link-below-oldest] lets a newcomer of 0.7 try again while the mesh has no head', async () => {
+    const failed = { kind: 'failed', detail: expect.stringContaining('without a head') }
+    expect(await greeted({ version: 7, newest: 8 }, { hasRisen: undefined })).toEqual([failed, failed])
   })
 
   it('names a refusal that only a newer release knows', async () => {
@@ -150,11 +157,13 @@ describe.each([
   })
 
   it.each([
-    ['0.5', { version: 6 }, 1],
-    ['0.6 after finalization', { version: 7 }, 2],
-    ['a release that was finalized beyond this one', PEER_PROTOCOL.offer(NEWEST_VERSION + 1), 1],
-  ])('tells both that there is no common version with %s', async (_, offer, markedVersion) => {
-    const verdicts = await greeted(offer, markedVersion)
+    ['0.5', { version: 6 }, {}],
+    ['0.6', { version: 7 }, { hasRisen: true }],
+    ['a mesh of 0.7 that is not finalized', { version: 7, newest: 8 }, {}],
+    ['the last release after finalization', { version: 8, newest: 8 }, { markedVersion: 3, hasRisen: true }],
+    ['a release that was finalized beyond this one', PEER_PROTOCOL.offer(NEWEST_VERSION + 1), {}],
+  ])('tells both that there is no common version with %s', async (_, offer, own) => {
+    const verdicts = await greeted(offer, own)
     expect(verdicts).toEqual([
       { kind: 'refused', code: 'INCOMPATIBLE_VERSION', by: 'them' },
       { kind: 'refused', code: 'INCOMPATIBLE_VERSION', by: 'us' },
@@ -168,7 +177,7 @@ describe.each([
     const [there, back] = [wire(), wire()]
     const listening = new Handshake(side(listener, dialler))
     async function* mirror(): AsyncGenerator<HandshakeMessage> {
-      yield { kind: 'hello', ...PEER_PROTOCOL.offer(1) }
+      yield { kind: 'hello', ...PEER_PROTOCOL.offer(2) }
       const challenge = (await back.source().next()).value as HandshakeMessage & { kind: 'challenge' }
       yield {
         kind: 'proof',

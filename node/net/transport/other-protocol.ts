@@ -1,4 +1,4 @@
-// Asks whether a peer runs a release with another protocol, without joining its mesh. It takes the first two messages of a
+// Asks whether a peer runs a release that cannot run beside this one, without joining its mesh. It takes the first two messages of a
 // handshake, and needs no credentials.
 
 import { bootId } from '../../../mesh/ids.ts'

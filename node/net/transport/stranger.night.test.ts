@@ -55,7 +55,8 @@ const enter = async (): Promise<FramedStream> => {
     self,
     remote: member.id,
     trust: trustIn(secretOf('a')),
-    markedVersion: 1,
+    markedVersion: 2,
+    hasRisen: true,
     introduce: () => introduction,
     decide: async () => true,
   }

@@ -4,6 +4,7 @@ import type { ClientRequest, RequestOptions } from 'node:http'
 import type { Socket } from 'node:net'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
+import { FORMAT_OF_0_6 } from '../../../checkpoint/format.ts'
 import { MeshError } from '../../api/errors.ts'
 import { refuseOtherOrOldFormat } from '../../driver/other-format.ts'
 import { request } from '../../net/http/node-http.ts'
@@ -142,8 +143,8 @@ export class ControlSocket {
       ? { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL }
       : { 'content-length': Buffer.byteLength(sent) }
     const createConnection: RequestOptions['createConnection'] = (_, created) =>
-      // A peer of another release may misread the request, and this one its answer.
-      void refuseOtherOrOldFormat(this.#directory)
+      // A peer of another release may misread the request, and this one its answer. But 0.7 has to be told to finalize.
+      void refuseOtherOrOldFormat(this.#directory, FORMAT_OF_0_6)
         .then(() => this.#connect(signal))
         .then((socket) => created(null, socket), created as (error: Error) => void)
     const outgoing = request({ createConnection, method, path, headers }, (response) => {

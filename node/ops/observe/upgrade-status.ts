@@ -16,9 +16,6 @@ export interface UpgradeParts {
   readonly network: Pick<LibP2pNetwork, 'connected'>
 }
 
-/** The only release with a mesh version that does not name itself in the handshake. */
-const NAMELESS_RELEASE = '0.6'
-
 /** Undefined until this peer knows the registry. */
 export function upgradeStatus(parts: UpgradeParts): UpgradeStatus | undefined {
   const { driver, network } = parts
@@ -28,7 +25,7 @@ export function upgradeStatus(parts: UpgradeParts): UpgradeStatus | undefined {
   const refOf = (peer: PeerId) => ({ peerId: peer, name: nameOf(peer) })
   const own = { peer: machineOf(driver.self), release: ownRelease() }
   const releases = [own, ...network.connected()]
-    .map(({ peer, release = NAMELESS_RELEASE }) => ({ peer: refOf(peer), release }))
+    .map(({ peer, release }) => ({ peer: refOf(peer), release }))
     .sort((a, b) => a.peer.name.localeCompare(b.peer.name))
   const waitsFor = obstaclesOf(parts, registry)
     .map(({ peer, why }) => ({ peer: refOf(peer), why }))
@@ -81,15 +78,12 @@ function obstaclesOf(
 const REMEDIES: Readonly<Record<UpgradeObstacle['why'], string>> = {
   older: 'on an older release: install this one',
   absent: 'not running: start with this release, or run "mesh members remove"',
-  unconfirmed:
-    'not confirmed yet: if that lasts, check that the head is alive, and that both run this release',
+  unconfirmed: 'not confirmed yet: if that lasts, check that the head is alive',
 }
 
 /** Such as `a, b (on an older release: install this one)`. */
 function inWords(obstacles: readonly UpgradeObstacle[]): string {
   const groups = Map.groupBy(obstacles, ({ why }) => why)
-  // A head of an older release confirms nobody, so the upgraded peers would look like a problem during each rollout.
-  if (groups.has('older')) groups.delete('unconfirmed')
   return [...groups]
     .map(([why, alike]) => `${alike.map(({ peer }) => peer.name).join(', ')} (${REMEDIES[why]})`)
     .join(', and for ')

@@ -13,7 +13,7 @@ import { DirectoryInUseError, reasonOf, remedyFor } from '../../../checkpoint/st
 import { oldFormatOf } from '../../../checkpoint/store/format.ts'
 import { isDiskFull, lacksDescriptor, untilRoom } from '../../../checkpoint/store/room.ts'
 import { MeshError } from '../../api/errors.ts'
-import { refuseOtherFormat } from '../../driver/other-format.ts'
+import { howToUpgrade, refuseOtherFormat } from '../../driver/other-format.ts'
 import { makePrivate, obstacleAt, otherOwnerOf, refuseOtherOwner } from './ownership.ts'
 
 const holderFile = (dataDir: string): string => join(dataDir, 'holder.info')
@@ -54,7 +54,7 @@ export async function isLocked(path: string): Promise<boolean> {
 export const heldByOldRelease = (dataDir: string, format: number): MeshError =>
   new MeshError(
     'DATA_DIR_IN_USE',
-    `a process of ${releaseOf(format)} still uses ${dataDir}. Nothing was changed. That release cannot run beside this one: stop all its processes and peers, and then start this release`,
+    `a process of ${releaseOf(format)} still uses ${dataDir}. Nothing was changed. That release cannot run beside this one: ${howToUpgrade(format)}`,
   )
 
 export class HolderLock {

@@ -1,5 +1,5 @@
-// The first start on a data directory of 0.5 or 0.4. Those releases cannot run beside this one, and cannot read the directory
-// afterwards. So the start makes sure that they have stopped, before checkpoint/old-formats/0.5-directory.ts changes a file.
+// The first start on a data directory from before mesh version 2. Its release cannot run beside this one, and must not read the
+// directory afterwards. So the start makes sure that the old peers have stopped, before old-formats/0.5-directory.ts changes a file.
 
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,6 +10,7 @@ import { lockDirectory, meaningOf } from '../../../checkpoint/store/directory.ts
 import { DirectoryInUseError, StoreDamagedError } from '../../../checkpoint/store/errors.ts'
 import { oldFormatOf } from '../../../checkpoint/store/format.ts'
 import { MeshError } from '../../api/errors.ts'
+import { howToUpgrade } from '../../driver/other-format.ts'
 import { inWords, peerOfAddress, readAddress } from '../../net/transport/addresses.ts'
 import { DAMAGED, readCheckedFile } from '../../net/transport/checked-file.ts'
 import { decodeIdentity } from '../../net/transport/identity.ts'
@@ -32,7 +33,7 @@ export async function upgradeDirectory(
   if (running.length > 0)
     throw new MeshError(
       'DATA_DIR_OTHER_FORMAT',
-      `${dataDir} was written by ${release}, which still runs at ${running.join(', ')}. Nothing was changed. That release cannot run beside this one: stop all peers of the mesh, and then start each with this release`,
+      `${dataDir} was written by ${release}, which still runs at ${running.join(', ')}. Nothing was changed. That release cannot run beside this one: ${howToUpgrade(format)}`,
     )
   try {
     const lock = await lockDirectory({ path: storeIn(dataDir) })
@@ -59,7 +60,7 @@ export async function refuseWithoutKeys(dataDir: string): Promise<void> {
   )
 }
 
-/** An attached host of 0.5 outlives its holder, and keeps the lock of its own folder (process-folders.ts). */
+/** An attached host outlives its holder, and keeps the lock of its own folder (process-folders.ts). */
 async function hasAttachedProcess(dataDir: string): Promise<boolean> {
   const folder = join(dataDir, 'processes')
   for (const nonce of await readdir(folder).catch(() => []))

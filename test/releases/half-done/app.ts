@@ -1,4 +1,4 @@
-// An app whose work stands still at a chosen point, for 0.6, 0.5, 0.4, and for the present code. Each piece of work has a name, such
+// An app whose work stands still at a chosen point, for each release since 0.4, and for the present code. Each piece of work has a name, such
 // as `alarm deep`, and its own actors under that name:
 //
 //     Root      before · Log.add · pays · between · Middle.forward · after · Log.add · ends
@@ -9,7 +9,7 @@ import type { Workflow } from '../../../node/index.ts'
 
 export const POINTS = ['before', 'between', 'deep', 'after'] as const
 export type Point = (typeof POINTS)[number]
-export type Code = '0.4' | '0.5' | '0.6' | 'present'
+export type Code = '0.4' | '0.5' | '0.6' | '0.7' | 'present'
 
 /** The world outside of the mesh. */
 export interface Outside {
@@ -125,6 +125,10 @@ export function actorsFor(
       if (!isBefore06) return this.checkpoint()
       await this.checkpoint()
       return this.run()
+    }
+    /** Only 0.6 takes a checkpoint that a second method has returned. */
+    async computeWithin(): Promise<unknown> {
+      return this.compute()
     }
     /** Goes on after its rerun, with the same calls once more. */
     async computeTwice(): Promise<unknown> {

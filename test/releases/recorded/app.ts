@@ -8,14 +8,23 @@ import { type Code, isBefore, methodOptions } from './dialect.ts'
 
 export const STEPS = 6
 export const YEAR_MS = 365 * 24 * 3600_000
+export const FAILING_INPUT = 3
+export const HANGING_INPUT = 4
+/** Each runs in an actor of its name. */
+export const BUYER_METHODS = ['payOnce', 'goOn', 'leaveOpen'] as const
 /** Alarms and sleeps become due after this time, so most are still waiting when the peers are killed. */
 const SOON_MS = 6000
 
-export function appFor({ Actor, index, unique }: typeof Library, code: Code) {
+export function appFor({ Actor, index, unique, PoolWorker }: typeof Library, code: Code) {
   const isRecording = code !== 'present'
   const retry = { attempts: 10_000, delayMs: 500, factor: 1 }
   const failWhileRecording = (): void => {
     if (isRecording) throw new Error('not yet')
+  }
+  const hangWhileRecording = async (name: string): Promise<void> => {
+    if (!isRecording) return
+    tell(name)
+    await new Promise(() => {})
   }
 
   class Log extends Actor {
@@ -80,10 +89,7 @@ export function appFor({ Actor, index, unique }: typeof Library, code: Code) {
     async train(): Promise<readonly number[] | undefined> {
       const { steps } = this.state
       while (steps.length < STEPS) {
-        if (isRecording && steps.length === STEPS / 2) {
-          tell(this.context.name)
-          await new Promise(() => {})
-        }
+        if (steps.length === STEPS / 2) await hangWhileRecording(this.context.name)
         steps.push(steps.length)
         if (!isBefore(code, '0.6')) return this.checkpoint()
         await this.checkpoint()
@@ -168,8 +174,59 @@ export function appFor({ Actor, index, unique }: typeof Library, code: Code) {
     static override readonly options = { ...Box.options, ...(code === '0.4' && { apartFrom: ['Loner'] }) }
   }
 
+  /** The classes whose work needs mesh version 2. */
+  function classesOfVersion2() {
+    class Tenant extends Box {
+      static override readonly options = { ...Box.options, placementKey: { before: ':' } }
+    }
+
+    class Squarer extends PoolWorker {
+      async work(input: number): Promise<number> {
+        if (input === FAILING_INPUT) failWhileRecording()
+        if (input === HANGING_INPUT) await hangWhileRecording('pool')
+        return input ** 2
+      }
+    }
+
+    class Buyer extends Actor {
+      static readonly options = methodOptions(code, ['all'])
+      override state = { entries: [] as string[] }
+      async payOnce(): Promise<void> {
+        await this.end('payOnce', await this.context.once('charge', () => `charged by ${code}`))
+      }
+      goOn(): Promise<void> {
+        this.state.entries.push(`begun by ${code}`)
+        return this.checkpoint(this.end, 'goOn', 'ended')
+      }
+      leaveOpen(): void {
+        void this.context.actor(Buyer, 'target').with({ timeoutMs: 600_000 }).end('leaveOpen', 'ended')
+      }
+      async end(method: string, entry: string): Promise<void> {
+        await hangWhileRecording(method)
+        this.state.entries.push(entry)
+      }
+      all(): string[] {
+        return this.state.entries
+      }
+    }
+
+    return { Tenant, Squarer, Buyer }
+  }
+
   return {
-    actors: { Log, Order, Trainer, Account, Sender, Mailer, User, Box, Agent, Loner },
+    actors: {
+      Log,
+      Order,
+      Trainer,
+      Account,
+      Sender,
+      Mailer,
+      User,
+      Box,
+      Agent,
+      Loner,
+      ...(!isBefore(code, '0.7') && classesOfVersion2()),
+    },
     jobs: { often: { cron: '* * * * * *', timeZone: 'UTC', actor: 'Box', name: 'job', method: 'run' } },
     ...(isBefore(code, '0.6') && { consumers: { search: { actor: 'User', handle() {}, reset() {} } } }),
   }

@@ -1,12 +1,12 @@
-// What each release has stored opens under the present code. This file has the encrypted half of the matrix, which also
-// passes through all code for plain data. thorough.night.test.ts has the rest.
+// What the last release has stored opens under the present code, at each mesh version. Encrypted data also passes through all code
+// for plain data. thorough.night.test.ts has the whole matrix, with the earlier releases.
 
 import { describe } from 'vitest'
-import { RECORDED_RELEASES } from './dialect.ts'
+import { originNamed } from './dialect.ts'
 import { RecordedSuite } from './suite.ts'
 
-describe.each(RECORDED_RELEASES)('%s, with a key', (release) => {
-  const suite = new RecordedSuite(release, true)
+describe.each(['0.7', '0.7, not finalized'])('%s, with a key', (name) => {
+  const suite = new RecordedSuite(originNamed(name), true)
   suite.testsOfTheStop()
   suite.testOfRestoring('backup')
   suite.testsOfTheDirectories()

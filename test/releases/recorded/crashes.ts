@@ -4,6 +4,7 @@ import { cpSync, promises, readFileSync, rmSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { basename, join } from 'node:path'
 import { expect } from 'vitest'
+import { isOldFormat } from '../../../checkpoint/format.ts'
 import { upgradeFiles } from '../../../checkpoint/old-formats/0.5-directory.ts'
 import { oldFormatOf } from '../../../checkpoint/store/format.ts'
 import { filesIn } from '../directory-content.ts'
@@ -51,7 +52,7 @@ export async function expectCrashesAreHarmless(dataDir: string, scratch: string)
       copyAnew()
       prepare()
       if (await endsWithin(changes, () => upgradeFiles(scratch, format))) {
-        expect(changes).toBeGreaterThan(3)
+        expect(changes).toBeGreaterThanOrEqual(isOldFormat(format) ? 4 : 3)
         break
       }
       const magic = readFileSync(join(scratch, 'store/hard-state'), 'latin1').slice(0, 4)

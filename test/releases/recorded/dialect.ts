@@ -8,15 +8,33 @@ export type Code = Release | 'present'
 
 const RELEASES = Object.keys(commits) as readonly Release[]
 
-/** The releases whose data directories and archives open. A new line in commits.json adds the next one. */
-export const RECORDED_RELEASES = RELEASES.slice(RELEASES.indexOf('0.4'))
+/** A mesh that a release has run. */
+export interface Origin {
+  readonly title: string
+  readonly release: Release
+  /** The release that has founded the mesh, if that is an earlier one. */
+  readonly founder?: Release
+  /** The version under which the work is recorded. */
+  readonly meshVersion: number
+}
 
 export const isBefore = (code: Code, release: Release): boolean =>
   code !== 'present' && RELEASES.indexOf(code) < RELEASES.indexOf(release)
 
-/** The mesh version at which the data of a release opens. */
-export const meshVersionOf = (release: Release): number =>
-  isBefore(release, '0.6') ? 2 : 1 + RELEASES.indexOf(release) - RELEASES.indexOf('0.6')
+const foundedBy = (release: Release): Origin => ({
+  title: release,
+  release,
+  meshVersion: Math.max(1, 1 + RELEASES.indexOf(release) - RELEASES.indexOf('0.6')),
+})
+
+/** The meshes whose data directories and archives open. A new line in commits.json adds the next release. */
+export const ORIGINS: readonly Origin[] = [
+  ...RELEASES.slice(RELEASES.indexOf('0.4')).map(foundedBy),
+  { title: '0.7, not finalized', release: '0.7', founder: '0.6', meshVersion: 1 },
+  { title: '0.7, finalized', release: '0.7', founder: '0.6', meshVersion: 2 },
+]
+
+export const originNamed = (name: string): Origin => ORIGINS.find(({ title }) => title === name)!
 
 export function methodOptions(
   code: Code,

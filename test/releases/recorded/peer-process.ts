@@ -6,7 +6,7 @@ import { Remote } from '../remote.ts'
 import { type Code, pathIn } from './dialect.ts'
 import type { Requests } from './peer.ts'
 
-/** Its `told` has the trainers that wait for ever in this process. */
+/** Its `told` has the work that waits for ever in this process. */
 export class PeerProcess extends Remote<Requests> {
   readonly code: Code
 

@@ -12,12 +12,17 @@ import type { Code } from './dialect.ts'
 
 const [folder, code] = process.argv.slice(2) as [string, Code]
 const library = (await import(pathToFileURL(join(folder, 'node/index.ts')).href)) as typeof Library
+const app = appFor(library, code)
 let node: Library.MeshNode
+const squarers = () => library.pool(node, app.actors.Squarer!, 1)
 
 const requests = {
   async start(options: Library.NodeOptions): Promise<string> {
-    const app = appFor(library, code) as Library.MeshDefinition
-    node = await library.createNode({ ...app, ...options, logger: pino({ level: 'warn' }) })
+    node = await library.createNode({
+      ...(app as Library.MeshDefinition),
+      ...options,
+      logger: pino({ level: 'warn' }),
+    })
     return node.peerId
   },
   /** Calls the method of the node at `path`, such as `kv.get`. */
@@ -34,6 +39,16 @@ const requests = {
     for await (const { name, cursor } of node.changes('User', { after, follow: false }))
       changes.push({ name, cursor })
     return changes
+  },
+  async submit(job: string, inputs: readonly number[]): Promise<void> {
+    await squarers().submit(job, inputs)
+  },
+  async retry(job: string): Promise<void> {
+    await squarers().job(job).retry()
+  },
+  async resultsOf(job: string): Promise<readonly number[]> {
+    const { results } = await squarers().job(job).page()
+    return results.toSorted((one, other) => one.index - other.index).map(({ value }) => value)
   },
   restoreMesh: (...args: Parameters<typeof library.restoreMesh>) => library.restoreMesh(...args),
 }

@@ -3,7 +3,18 @@
 import * as library from '../../../node/index.ts'
 import { appFor } from './app.ts'
 
-export const { Log, Order, Trainer, Account, Sender, Mailer, User, Box, Agent, Loner } = appFor(
-  library,
-  'present',
-).actors
+export const {
+  Log,
+  Order,
+  Trainer,
+  Account,
+  Sender,
+  Mailer,
+  User,
+  Box,
+  Agent,
+  Loner,
+  Tenant,
+  Squarer,
+  Buyer,
+} = appFor(library, 'present').actors

@@ -9,13 +9,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, vi } from 'vitest'
 import type { NodeOptions } from '../../../node/index.ts'
 import type { Release } from '../installed.ts'
-import { YEAR_MS } from './app.ts'
-import { archiveOptions, type Code } from './dialect.ts'
+import { BUYER_METHODS, FAILING_INPUT, HANGING_INPUT, YEAR_MS } from './app.ts'
+import { archiveOptions, type Code, type Origin } from './dialect.ts'
 import { PeerProcess } from './peer-process.ts'
 
 export const PEERS = [0, 1, 2] as const
 export const USERS = Array.from({ length: 40 }, (_, n) => `user-${String(n).padStart(2, '0')}`)
 export const SENT = ['first', 'second', 'third']
+export const TENANTS = ['Tenant/acme:a', 'Tenant/acme:b', 'Tenant/zeta:a']
 /** So many changes of one actor need several snapshots. */
 export const CHANGES = Array.from({ length: 150 }, (_, n) => `change ${n}`)
 export const SMALL_VALUE = { map: new Map([['a', [1n]]]), set: new Set(['x']), when: new Date(86_400_000) }
@@ -35,6 +36,7 @@ export const eventually = <Result>(check: () => Result | Promise<Result>): Promi
   vi.waitFor(check, { timeout: 60_000, interval: 100 })
 
 export class Recording {
+  readonly origin: Origin
   readonly release: Release
   readonly folder = mkdtempSync(join(tmpdir(), 'recorded-'))
   readonly archive = join(this.folder, 'archive')
@@ -51,8 +53,9 @@ export class Recording {
   cursor = ''
   readonly #processes: PeerProcess[] = []
 
-  constructor(release: Release, isEncrypted: boolean) {
-    this.release = release
+  constructor(origin: Origin, isEncrypted: boolean) {
+    this.origin = origin
+    this.release = origin.release
     this.key = isEncrypted ? randomBytes(32).toString('hex') : undefined
     if (this.key) writeFileSync(this.keyFile, `${this.key}\n`, { mode: 0o600 })
   }
@@ -103,11 +106,12 @@ export class Recording {
   }
 
   async record(): Promise<void> {
-    await this.#formMesh()
+    await this.formMesh()
     const [peer] = this.peers as [PeerProcess]
     await this.#storeData(peer)
     await this.#makeColdSegments(peer)
     await this.#beginWork(peer)
+    if (this.origin.meshVersion >= 2) await this.#beginWorkOfVersion2(peer)
     await peer.node('admin.backup', this.backup)
     await archiveHasAll(peer)
   }
@@ -117,17 +121,28 @@ export class Recording {
     rmSync(this.folder, { recursive: true, force: true })
   }
 
-  async #formMesh(): Promise<void> {
-    this.peers = await Promise.all(PEERS.map(() => this.process(this.release)))
+  /** Starts the three peers of the origin, without any work. */
+  async formMesh(): Promise<void> {
+    const { release, founder = release, meshVersion } = this.origin
+    await this.#found(founder)
+    if (founder !== release) {
+      await Promise.all(this.peers.map((each) => each.kill()))
+      this.peers = await this.startAll(release)
+      if (meshVersion > 1) await eventually(() => this.peers[0]!.node('admin.upgrade.finalize'))
+    }
+    await archiveHasAll(this.peers[0]!)
+  }
+
+  async #found(release: Release): Promise<void> {
+    this.peers = await Promise.all(PEERS.map(() => this.process(release)))
     const [founder, ...others] = this.peers as [PeerProcess, ...PeerProcess[]]
-    const founderId = await founder.ask('start', this.optionsOf(this.release, 0))
+    const founderId = await founder.ask('start', this.optionsOf(release, 0))
     const joining = others.map(async (each, n) => {
       const invite = await founder.node<string>('admin.members.invite')
-      return each.ask('start', { ...this.optionsOf(this.release, n + 1), invite })
+      return each.ask('start', { ...this.optionsOf(release, n + 1), invite })
     })
     this.peerIds = [founderId, ...(await Promise.all(joining))]
     await eventually(async () => expect(await founder.status()).toMatchObject({ registryReplicas: 3 }))
-    await archiveHasAll(founder)
   }
 
   async #storeData(peer: PeerProcess): Promise<void> {
@@ -179,6 +194,19 @@ export class Recording {
         expect(await peer.call(`Order/${name}`, 'view')).toMatchObject({ done: ['charge'] })
       expect((await peer.call<{ runs: number }>('Box/job', 'get')).runs).toBeGreaterThan(0)
     })
+  }
+
+  async #beginWorkOfVersion2(peer: PeerProcess): Promise<void> {
+    for (const name of TENANTS) await peer.call(name, 'put', [name])
+    await peer.ask('submit', 'failed', [1, 2, FAILING_INPUT])
+    await eventually(async () => expect(await peer.ask('resultsOf', 'failed')).toHaveLength(2))
+    await peer.ask('submit', 'running', [HANGING_INPUT, 5])
+    for (const method of BUYER_METHODS) await peer.call(`Sender/${method}`, 'post', ['Buyer', method, method])
+    await eventually(() =>
+      expect(this.peers.flatMap(({ told }) => told)).toEqual(
+        expect.arrayContaining([...BUYER_METHODS, 'pool']),
+      ),
+    )
   }
 }
 

@@ -1,6 +1,7 @@
 // The tests for the data of one release. They share one recording, and run in their order: the peers of the release are killed,
 // and the present code starts on what they have left.
 
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { openObjects } from '../../../checkpoint/archive/address.ts'
@@ -8,12 +9,13 @@ import { Catalog } from '../../../checkpoint/archive/catalog.ts'
 import { Cipher } from '../../../checkpoint/archive/cipher.ts'
 import { PartStore } from '../../../checkpoint/archive/parts.ts'
 import { StoredLog } from '../../../checkpoint/archive/stored-log.ts'
+import { FORMAT_OF_0_6, releaseOf } from '../../../checkpoint/format.ts'
 import type { RestoreOptions } from '../../../node/api/admin.ts'
 import { verifyArchive } from '../../../node/index.ts'
 import { leavesAlone } from '../directory-content.ts'
 import type { Release } from '../installed.ts'
 import { expectCrashesAreHarmless } from './crashes.ts'
-import { isBefore, meshVersionOf } from './dialect.ts'
+import { isBefore, type Origin } from './dialect.ts'
 import { expectData, expectWorkDoneOnce, expectWorkFinishes, valueIn } from './outcome.ts'
 import type { PeerProcess } from './peer-process.ts'
 import { archiveHasAll, eventually, Recording, USERS } from './recording.ts'
@@ -24,18 +26,23 @@ const RECORDING_MS = 400_000
 
 export class RecordedSuite {
   readonly release: Release
-  /** The release cannot run beside the present code, and its data opens at mesh version 2. */
+  /** The mesh cannot run beside the present code, and its data opens at mesh version 2. */
   readonly isOld: boolean
+  /** What the present code calls the release in its messages. */
+  readonly shownRelease: string
   recording!: Recording
   /** The present code on the three directories. */
   peers: readonly PeerProcess[] = []
   #restores = 0
 
-  constructor(release: Release, isEncrypted: boolean) {
-    this.release = release
-    this.isOld = isBefore(release, '0.6')
+  constructor(origin: Origin, isEncrypted: boolean) {
+    this.release = origin.release
+    this.isOld = origin.meshVersion < 2
+    this.shownRelease = isBefore(origin.release, '0.6')
+      ? `actor-mesh ${origin.release}`
+      : releaseOf(FORMAT_OF_0_6)
     beforeAll(async () => {
-      this.recording = new Recording(release, isEncrypted)
+      this.recording = new Recording(origin, isEncrypted)
       await this.recording.record()
     }, RECORDING_MS)
     beforeEach(({ onTestFailed }) => onTestFailed(() => console.error(this.recording.output)))
@@ -99,15 +106,19 @@ export class RecordedSuite {
 
   /** While peer 0 of the release still runs. */
   async #expectRefusals(): Promise<void> {
-    const { recording, release } = this
+    const { recording, shownRelease } = this
     const present = await recording.process('present')
     const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })
     await expect(present.ask('start', recording.optionsOf('present', 0))).rejects.toMatchObject(
-      refusal('DATA_DIR_IN_USE', `a process of actor-mesh ${release} still uses`),
+      refusal(
+        'DATA_DIR_IN_USE',
+        this.release === '0.6' ? 'stop the older process' : `a process of ${shownRelease} still uses`,
+      ),
     )
+    rmSync(join(recording.dataDir(1), 'holder.info'), { force: true }) // It names the killed process, and goes with the lock.
     await leavesAlone(recording.dataDir(1), () =>
       expect(present.ask('start', recording.optionsOf('present', 1))).rejects.toMatchObject(
-        refusal('DATA_DIR_OTHER_FORMAT', `actor-mesh ${release}, which still runs at 127.0.0.1:`),
+        refusal('DATA_DIR_OTHER_FORMAT', `${shownRelease}, which still runs at 127.0.0.1:`),
       ),
     )
     await present.kill()
@@ -144,7 +155,7 @@ export class RecordedSuite {
 
     test('each removed feature has one warning', async () => {
       const expected = [
-        ...(this.isOld ? [expect.stringContaining('this mesh had consumers')] : []),
+        ...(isBefore(this.release, '0.6') ? [expect.stringContaining('this mesh had consumers')] : []),
         ...(this.recording.env.MESH_OLD_KEY_FILE ? [expect.stringContaining('mesh actors erase --all')] : []),
       ]
       await eventually(async () => expect((await this.peer.status()).warnings).toEqual(expected))
@@ -166,7 +177,7 @@ export class RecordedSuite {
   testsOfTheEnd(): void {
     test('no work has run again since', () => expectWorkDoneOnce(this.peer, this.recording))
 
-    if (this.isOld)
+    if (isBefore(this.release, '0.7'))
       test('the release refuses a directory that the present code has used', async () => {
         const { recording, release } = this
         await Promise.all(this.peers.map((each) => each.kill()))
@@ -179,7 +190,7 @@ export class RecordedSuite {
 
   async #expectVersion(peer: PeerProcess): Promise<void> {
     await eventually(async () =>
-      expect((await peer.status()).upgrade?.meshVersion).toBe(meshVersionOf(this.release)),
+      expect((await peer.status()).upgrade?.meshVersion).toBe(Math.max(2, this.recording.origin.meshVersion)),
     )
   }
 }

@@ -8,14 +8,15 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { cli } from '../../../cli/test-support/run-cli.ts'
 import { restoreMesh } from '../../../node/index.ts'
 import { leavesAlone } from '../directory-content.ts'
-import { archiveOptions, RECORDED_RELEASES } from './dialect.ts'
+import { archiveOptions, isBefore, ORIGINS, originNamed } from './dialect.ts'
 import { expectData, expectWorkDoneOnce, valueIn } from './outcome.ts'
 import { archiveHasAll, eventually, PEERS } from './recording.ts'
 import { RecordedSuite } from './suite.ts'
 
-const MATRIX = RECORDED_RELEASES.flatMap((release) => [
-  [release, 'plain'] as const,
-  [release, 'with a key'] as const,
+/** The key of an archive has nothing to do with the founder, so only a release's own meshes are tried without one. */
+const MATRIX = ORIGINS.flatMap(({ title, founder }) => [
+  ...(founder ? [] : [[title, 'plain'] as const]),
+  [title, 'with a key'] as const,
 ])
 const LONG_MS = 300_000
 
@@ -29,8 +30,10 @@ async function mesh(
   return { code, text: (out + err).replace(/\s+/g, ' ') }
 }
 
-describe.each(MATRIX)('%s, %s', (release, variant) => {
-  const suite = new RecordedSuite(release, variant === 'with a key')
+describe.each(MATRIX)('%s, %s', (title, variant) => {
+  const origin = originNamed(title)
+  const { release } = origin
+  const suite = new RecordedSuite(origin, variant === 'with a key')
   const hasEncryptedRecords = release === '0.4' && variant === 'with a key'
   const keyFlags = (): string[] => (suite.recording.key ? ['--key-file', suite.recording.keyFile] : [])
 
@@ -55,13 +58,14 @@ describe.each(MATRIX)('%s, %s', (release, variant) => {
   if (suite.isOld)
     test('commands say that the directory needs a start, and leave it alone', async () => {
       const dataDir = suite.recording.dataDir(2)
-      const advice = new RegExp(`written by actor-mesh ${release}.*stop all peers`)
+      const advice = new RegExp(`written by ${RegExp.escape(suite.shownRelease)}.*stop all peers`)
       await leavesAlone(dataDir, async () => {
         expect(await mesh(suite, 'doctor', '--data-dir', dataDir)).toEqual({
           code: 0,
           text: expect.stringMatching(advice),
         })
-        expect((await mesh(suite, 'status', '--data-dir', dataDir)).text).toMatch(advice)
+        if (isBefore(release, '0.6'))
+          expect((await mesh(suite, 'status', '--data-dir', dataDir)).text).toMatch(advice)
         await expect(restoreMesh(suite.recording.backup, dataDir)).rejects.toThrow(advice)
       })
     })
@@ -115,7 +119,7 @@ describe.each(MATRIX)('%s, %s', (release, variant) => {
       await suite.restored(url, { at }, async (each) => expect(await valueIn(each, 'Box/past')).toBe(value))
   })
 
-  if (variant === 'plain')
+  if (variant === 'plain' || origin.founder)
     test('all peers are killed at several moments of their first start', async () => {
       const { recording } = suite
       // Not later, because calls that several lost hosts have run are put in quarantine.
@@ -139,6 +143,19 @@ describe.each(MATRIX)('%s, %s', (release, variant) => {
       expect(await restore({ at: recording.earlier, source })).toBe('earlier')
       expect(await restore({ source: recording.source(recording.backup) })).toBe('later')
     }
+  })
+
+  test('[no-half-transaction] one side of a transaction goes back only by force', async () => {
+    const { recording, peer } = suite
+    for (const source of [undefined, recording.source(recording.archive)])
+      await expect(
+        peer.node('admin.actors.restore', 'Account', {
+          name: 'ada',
+          at: recording.earlier,
+          source,
+          deleteCreated: true,
+        }),
+      ).rejects.toThrow(/only a part of .*transactions.*force/)
   })
 
   test('a rollout can go on, and a backup of the upgraded mesh restores', async () => {
@@ -179,7 +196,7 @@ describe.each(MATRIX)('%s, %s', (release, variant) => {
       await expectData(suite.peer, recording)
     })
 
-  if (suite.isOld)
+  if (isBefore(release, '0.6'))
     test('the advice of the warnings works', { timeout: LONG_MS }, async () => {
       const { recording } = suite
       const dataDir = ['--data-dir', recording.dataDir(0)]

@@ -1,19 +1,19 @@
-// Upgrades from 0.5 and 0.4 that do not go by the book, and what only one of those releases had.
+// Upgrades with a stop that do not go by the book, and what only one release had.
 
 import { randomBytes } from 'node:crypto'
 import { appendFileSync, cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFailed, onTestFinished, test } from 'vitest'
+import { cli } from '../../../cli/test-support/run-cli.ts'
 import type { NodeOptions } from '../../../node/index.ts'
 import { leavesAlone } from '../directory-content.ts'
-import type { Release } from '../installed.ts'
-import type { Code } from './dialect.ts'
+import { type Code, originNamed } from './dialect.ts'
 import { expectData, expectWorkDoneOnce, expectWorkFinishes, valueIn } from './outcome.ts'
 import type { PeerProcess } from './peer-process.ts'
 import { archiveHasAll, eventually, Recording } from './recording.ts'
 
-function recordingOf(release: Release, isEncrypted = false): Recording {
-  const recording = new Recording(release, isEncrypted)
+function recordingOf(origin: string, isEncrypted = false): Recording {
+  const recording = new Recording(originNamed(origin), isEncrypted)
   onTestFailed(() => console.error(recording.output))
   onTestFinished(() => recording.close())
   return recording
@@ -28,7 +28,7 @@ async function started(recording: Recording, code: Code, peer = 0, more: object 
 const reachesVersion2 = (peer: PeerProcess): Promise<void> =>
   eventually(async () => expect((await peer.status()).upgrade?.meshVersion).toBe(2))
 
-test.each(['0.5', '0.4'] as const)(
+test.each(['0.6', '0.5', '0.4'] as const)(
   'two of three peers of %s finish the work, and the third is upgraded beside them',
   { timeout: 400_000 },
   async (release) => {
@@ -38,12 +38,42 @@ test.each(['0.5', '0.4'] as const)(
     const [first] = await Promise.all([started(recording, 'present', 0), started(recording, 'present', 1)])
     await expectData(first, recording)
     await expectWorkFinishes(first, recording)
+    await expect(first.node('admin.upgrade.finalize')).rejects.toThrow(/peer-2 \(not running/)
     const third = await started(recording, 'present', 2)
     await expectWorkDoneOnce(third, recording)
     await reachesVersion2(third)
     expect(first.output).not.toMatch(/was refused/)
   },
 )
+
+test('[no-link-below-oldest] a running mesh of 0.7 takes a new peer only once it is finalized', async () => {
+  const recording = recordingOf('0.7, not finalized')
+  await recording.formMesh()
+  const [old] = recording.peers as [PeerProcess]
+  const invite = await old.node<string>('admin.members.invite')
+  // The second start finds the directory that the first has left.
+  for (const _ of [1, 2])
+    await expect(started(recording, 'present', 3, { invite })).rejects.toMatchObject({
+      code: 'INCOMPATIBLE_VERSION',
+      message: expect.stringContaining('must be finalized'),
+    })
+  expect((await old.status()).upgrade).toMatchObject({ meshVersion: 1, phase: 'ready' })
+  expect(await cli(['upgrade', 'finalize', '--yes', '--data-dir', recording.dataDir(0)])).toMatchObject({
+    code: 0,
+  })
+  await reachesVersion2(await started(recording, 'present', 3, { invite }))
+})
+
+test('a new peer of 0.7 joins a mesh that the present code has upgraded from 0.6', async () => {
+  const recording = recordingOf('0.6')
+  const old = await started(recording, '0.6')
+  await old.call('Box/a', 'put', ['kept'])
+  await old.kill()
+  const present = await started(recording, 'present')
+  await reachesVersion2(present)
+  const invite = await present.node<string>('admin.members.invite')
+  expect(await valueIn(await started(recording, '0.7', 1, { invite }), 'Box/a')).toBe('kept')
+})
 
 test('an attached process of 0.5 that outlives its holder keeps the directory from being upgraded', async () => {
   const recording = recordingOf('0.5')
@@ -62,7 +92,7 @@ test('an attached process of 0.5 that outlives its holder keeps the directory fr
   await reachesVersion2(present)
 })
 
-test.each(['0.5', '0.4'] as const)(
+test.each(['0.6', '0.5', '0.4'] as const)(
   'several processes start at once on a directory of %s',
   async (release) => {
     const recording = recordingOf(release)

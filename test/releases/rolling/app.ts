@@ -4,7 +4,7 @@ import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
 import type { Connection, MeshNode, Workflow } from '../../../node/index.ts'
-import { http, isPresent, library } from './library.ts'
+import { http, library } from './library.ts'
 
 const { Actor } = library
 
@@ -74,7 +74,7 @@ class Box extends Actor<{ value: unknown; rings: number }> {
 }
 
 class Arena extends Actor<{ inputs: Record<string, number[]> }, { user: string; receives: number }> {
-  static readonly options = { methods: { _tick: { everyMs: 50, ...(isPresent && { pacesMessages: true }) } } }
+  static readonly options = { methods: { _tick: { everyMs: 50, pacesMessages: true } } }
   override state = { inputs: {} as Record<string, number[]> }
   protected override onConnect({ user }: Connection<{ user: string }>): void {
     this.state.inputs[user] = []

@@ -2,11 +2,8 @@
 
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { PRESENT } from '../installed.ts'
 
 const load = (file: string) => import(pathToFileURL(join(process.argv[2]!, file)).href)
-
-export const isPresent = process.argv[2] === PRESENT
 
 export const library: typeof import('../../../node/index.ts') = await load('node/index.ts')
 export const http: typeof import('../../../node/web/http/index.ts') = await load('node/web/http/index.ts')

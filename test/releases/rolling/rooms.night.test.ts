@@ -1,4 +1,4 @@
-// [pacing-only-delays], between the last release and the present code. Only the present code's class has `pacesMessages`.
+// [pacing-only-delays], between the last release and the present code.
 
 import { expect, test } from 'vitest'
 import { installed, LAST_RELEASE } from '../installed.ts'

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { cli } from '../../../cli/test-support/run-cli.ts'
-import { NEWEST_VERSION } from '../../../mesh/versions.ts'
+import { NEWEST_VERSION, OLDEST_VERSION } from '../../../mesh/versions.ts'
 import { ownRelease } from '../../../node/entries.ts'
 import type { createClient } from '../../../node/web/client/index.ts'
 import { installed, LAST_RELEASE, PRESENT } from '../installed.ts'
@@ -72,25 +72,27 @@ test('a mesh of the last release goes up, back, up, and is finalized, without a 
   await mesh.startCalls()
   const closePage = openPage(mesh)
   expect((await command('status')).code).toBe(0)
-  expect(await command('upgrade', 'finalize', '--yes')).toEqual({
-    code: 10,
-    text: expect.stringContaining('still runs actor-mesh 0.6'),
-  })
 
   // Up. The new b2 attaches to the old b, and then takes its directory over.
   await mesh.replace('a', 'leaves')
   await mesh.replace('b2', 'leaves')
   await exercise('mixed')
   await expect(at('b2').ask('finalize')).rejects.toThrow('nothing was changed')
-  expect((await upgrade())?.text).toMatch(/^(?!.*not confirmed).*on an older release/)
+  await until(async () =>
+    expect((await upgrade())?.text).toMatch(/^(?!.*not confirmed).*on an older release/),
+  )
   await mesh.replace('b', 'leaves')
-  expect((await command('status')).text).toContain(`actor-mesh ${ownRelease()} on a, b; ${LAST_RELEASE} on c`)
+  expect((await command('status')).text).toContain(
+    `actor-mesh ${ownRelease()} on a, b; ${LAST_RELEASE}.0 on c`,
+  )
   expect(await command('upgrade', 'finalize', '--yes')).toMatchObject({
     code: expect.toSatisfy((code) => code !== 0),
     text: expect.stringMatching(/nothing was changed.* c \(on an older release/),
   })
   await mesh.replace('c', 'is killed')
-  await until(async () => expect(await upgrade()).toMatchObject({ meshVersion: 1, phase: 'ready' }))
+  await until(async () =>
+    expect(await upgrade()).toMatchObject({ meshVersion: OLDEST_VERSION, phase: 'ready' }),
+  )
   await exercise('new')
   await at('a').ask('backup', path('before'))
 
@@ -147,7 +149,7 @@ test('a mesh of the last release goes up, back, up, and is finalized, without a 
   await expect(last.ask('restore', path('after'), path('refused'))).rejects.toThrow(NEWER)
   await expect(last.ask('restore', path('archive'), path('refused'))).rejects.toThrow('another release')
   for (const [source, meshVersion] of [
-    ['before', 1],
+    ['before', OLDEST_VERSION],
     ['archive', NEWEST_VERSION],
   ] as const) {
     const restored = mesh.spawn(PRESENT)

@@ -174,7 +174,7 @@ export class Outcomes {
     else if (!isCommitted) log.commit(undefined, undefined, [['resolved']], false, '#transaction abort')
     else {
       if (log.absence === 'provisional') log.create()
-      const label = withLink(`#transaction ${method}`, primary, this.#services.mesh.registry?.version)
+      const label = withLink(`#transaction ${method}`, primary)
       log.commit(patches, undefined, [['resolved'], ...tasks], false, label)
       observers.tell(key, 'hostingChanged') // The transaction may have created the actor.
       observers.tell(key, 'invalidated')

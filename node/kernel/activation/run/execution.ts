@@ -233,7 +233,7 @@ export class Execution {
 
   #labelOfPrimary(call: ResumableCall, { method, writers }: PrimaryPart): string {
     const label = call.frame.system ? `#transaction ${method}` : sourceOf(call).label + call.frame.method
-    return withLink(label, writers, this.#init.services.mesh.registry?.version)
+    return withLink(label, writers)
   }
 
   /** Applies a participant's part of a transaction, and resolves its prepared entry if it has one. */
@@ -243,11 +243,7 @@ export class Execution {
   ): void {
     const changes: Changes = this.#init.log.taskQueue.prepared ? [['resolved'], ...tasks] : tasks
     this.createIfProvisional()
-    this.recordOwn(
-      patches,
-      changes,
-      withLink(`#transaction ${method}`, primary, this.#init.services.mesh.registry?.version),
-    )
+    this.recordOwn(patches, changes, withLink(`#transaction ${method}`, primary))
     this.#init.executor.notify(false)
   }
 

@@ -45,7 +45,7 @@ export const declareBound =
   ({ name }) =>
     hasBound(limits) && !isReserved(name) ? { bound: [limits.stateBytes, limits.arrayBytes] } : {}
 
-/** [bound-of-smallest-host]. A host of 0.6 announces no bound. */
+/** [bound-of-smallest-host]. The entry of a host that 0.6 has admitted has no bound. */
 export function boundOf({
   info,
   services: { mesh, limits },

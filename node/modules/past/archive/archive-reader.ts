@@ -25,7 +25,6 @@ import { neededOldKeys } from '../../../../checkpoint/old-formats/0.4-registry.t
 import { UnreadableOldBackup } from '../../../../checkpoint/old-formats/backups/0.3-backup-file.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { LogKey } from '../../../../mesh/ids.ts'
-import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
 import { noteOldWork } from '../../../../mesh/registry/old-work.ts'
 import { stampAt, timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
@@ -245,8 +244,11 @@ export class ArchiveReader {
     for (const journal of moment.registry.journals.values()) this.log(journal.key, lengthOf(journal))
     const oldRelease = this.catalog.oldRelease ?? this.timeline?.oldRelease
     if (oldRelease) noteOldWork(moment.registry, oldRelease) // [old-work-noted-first]
-    riseAtOnce(moment.registry, this.catalog.meshVersion)
-    return { ...moment, lacks: this.catalog.summary!.lacks?.map((type) => ({ type })) ?? moment.lacks }
+    return {
+      ...moment,
+      markedVersion: this.catalog.meshVersion,
+      lacks: this.catalog.summary!.lacks?.map((type) => ({ type })) ?? moment.lacks,
+    }
   }
 
   /** Throws BadObject unless the archive has at least `length` blocks of the log. */

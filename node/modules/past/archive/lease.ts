@@ -10,9 +10,9 @@
 //   the next number, which fails if that is taken, and then lists: the number may have been used and removed long ago.
 // - [steady-holder-lists-rarely] A number is removed only when KEPT later ones exist. So a holder that has renewed a moment ago
 //   need not list: had anybody written since, its put would have failed. It lists once in KEPT renewals all the same, in case
-//   its clocks have stood still. 0.6 keeps only two numbers, so until finalization each renewal lists.
+//   its clocks have stood still.
 // - [resting-lease-lasts-longer] A mesh without changes renews less often, and its lease says so. Its holder may then fail for
-//   as long as any other. 0.6 would not wait longer, so no lease rests until finalization.
+//   as long as any other.
 // - [expiry-needs-no-clock] A lease has expired when one observer has seen the same number for its term. Only the time in
 //   which the store answers counts, because the holder could not renew in an outage either. No two clocks are compared.
 // - [unread-lease-proves-nothing] In a slow store, a listed lease is renewed and removed before the read arrives. So a lease
@@ -81,7 +81,7 @@ const LAST_NUMBER = 99_999_999_999
 const nameOf = (number: number): string => `leases/${FIRST_NAME - number}`
 
 interface LeaseWrite extends Partial<Pick<LeaseRecord, 'isFree' | 'isComplete' | 'isResting'>> {
-  /** Asked after the put: whether this process has renewed a moment ago, and no peer of 0.6 can write [steady-holder-lists-rarely]. */
+  /** Asked after the put: whether this process has renewed a moment ago [steady-holder-lists-rarely]. */
   readonly isSteady?: () => boolean
 }
 

@@ -30,6 +30,8 @@ export interface Moment {
   readonly registry: RegistryTable
   /** The types of which records may be missing. Empty if the moment is whole [moment-names-lacks]. */
   readonly lacks: readonly Lack[]
+  /** The mark of the archive or file that has the moment. `registry` keeps the version under which the records were written. */
+  readonly markedVersion?: number
 }
 
 /** A journal of which only `length` blocks can be read. `wholeUpTo`: the stamp of a moment for which they are enough, or 0. */

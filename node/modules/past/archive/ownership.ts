@@ -13,7 +13,6 @@
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { type ObjectStore, StoreUnavailable } from '../../../../checkpoint/archive/object-store.ts'
 import { lastKnownOf, mayFollow, type Timelines } from '../../../../checkpoint/archive/timelines.ts'
-import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { outside } from '../../../api/running-call.ts'
 import { Signal, within } from '../../../ports/timing.ts'
 import type { PastParts } from '../parts.ts'
@@ -140,10 +139,9 @@ export class Ownership {
     return wasOwner ? 'superseded' : 'foreign' // [only-a-successor-supersedes]
   }
 
-  /** Whether to save requests: they cost something, and no peer of 0.6 shares the lease [steady-holder-lists-rarely]. */
+  /** Whether to save requests, because they cost something [steady-holder-lists-rarely]. */
   get #maySave(): boolean {
-    const { mesh, objects } = this.#init
-    return !objects!.isMounted && (mesh.registry?.version ?? FIRST_VERSION) > FIRST_VERSION
+    return !this.#init.objects!.isMounted
   }
 
   /** By both clocks, because the monotonic one may stand still while a machine is suspended. */

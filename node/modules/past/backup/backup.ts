@@ -64,7 +64,7 @@ export class Backups {
       const moment = await patiently(this.#init, PATIENCE_MS, async (maySkip) => {
         await lease.renew()
         const moment = await presentMoment(this.#init, maySkip)
-        // Right after its upgrade from 0.5 or 0.4, the registry does not say yet which work is old [old-work-noted-first].
+        // Right after an upgrade with a stop, the registry does not say yet which work is old [old-work-noted-first].
         if (moment.registry.nextVersion < this.#init.mesh.markedVersion)
           throw new MeshError('MESH_UNAVAILABLE', 'the registry has not noted the upgrade yet. Try again')
         return moment

@@ -30,7 +30,7 @@ const SUSPENSION_MS = 10_000
 interface Flush {
   /** Default: all types. */
   readonly type?: string | undefined
-  /** Names the search that suspends relaxed durability, until it sends `isOver`. A peer of 0.6 ignores both fields. */
+  /** Names the search that suspends relaxed durability, until it sends `isOver`. */
   readonly by?: string | undefined
   readonly isOver?: boolean | undefined
 }

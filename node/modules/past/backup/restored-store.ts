@@ -8,9 +8,11 @@ import { bootId, type LogKey, type PeerId } from '../../../../mesh/ids.ts'
 import { NO_ANCESTORS } from '../../../../mesh/lineage.ts'
 import type { LogHardState, Pointer } from '../../../../mesh/log-types.ts'
 import { snapshotBlocks } from '../../../../mesh/registry/blocks.ts'
+import { riseAtOnce } from '../../../../mesh/registry/finalization.ts'
 import { restoreRegistry } from '../../../../mesh/registry/restored.ts'
 import { livingIn } from '../../../../mesh/registry/shard-table.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
+import { OLDEST_VERSION } from '../../../../mesh/versions.ts'
 import type { RestoreOutcome } from '../../../api/admin.ts'
 import { isCounted } from '../../../kernel/type/reserved.ts'
 import { lengthOf, type Moment } from '../archive/moment.ts'
@@ -63,6 +65,7 @@ export async function foundRestoredMesh(
   }
   const key = await store.createLog()
   const replica = { peer: self, store: store.hardState.storeId }
+  riseAtOnce(table, Math.max(moment.markedVersion ?? 0, OLDEST_VERSION))
   restoreRegistry(table, { meshId: key, replica, logs: imported, succeeds, isComplete })
   const term = firstOf(table.lostOrdinals.length)
   const hardState = (log: LogKey, logClass: LogHardState['class'], ordinal: number): LogHardState => ({

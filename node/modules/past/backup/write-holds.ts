@@ -7,8 +7,7 @@
 import type { NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
 import { flag, object, text } from '../../../../checkpoint/shapes.ts'
 import { type ActorKey, actorOfCaller, peerOfBoot } from '../../../../mesh/ids.ts'
-import { FIRST_VERSION } from '../../../../mesh/versions.ts'
-import { registryOf, requestType } from '../../../driver/mesh-handle.ts'
+import { requestType } from '../../../driver/mesh-handle.ts'
 import type { CallFrame } from '../../../kernel/messages/frames.ts'
 import { sleep } from '../../../ports/timing.ts'
 import type { PastParts } from '../parts.ts'
@@ -75,10 +74,9 @@ export class WriteHolds {
   }
 }
 
-/** Resolves with the function that ends the hold. Hosts of 0.6 do not know the request. */
+/** Resolves with the function that ends the hold. */
 export async function holdWrites({ mesh, clock }: PastParts, span: NameSpan): Promise<() => Promise<void>> {
-  await mesh.catchUp() // A peer that has just started knows neither the version nor who is to be told.
-  if (registryOf(mesh).version === FIRST_VERSION) return async () => {}
+  await mesh.catchUp() // A peer that has just started does not know who is to be told.
   const by = `${mesh.boot} ${mesh.stamps.pass()}`
   // Also the peers without a shard of the type, because they get one after a crash.
   const tell = (isOver: boolean): Promise<boolean[]> => {

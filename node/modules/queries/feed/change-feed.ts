@@ -229,7 +229,7 @@ export class ChangeFeed {
     this.#passed = goal.id
   }
 
-  /** Gives the states that the reader lacks of its first cut. Beside a peer of 0.6, it leaves that to the journals. */
+  /** Gives the states that the reader lacks of its first cut. */
   async *#walk(asking: Omit<StatesRequest, 'actors'>): AsyncGenerator<FeedBatch> {
     const { mesh, nameLists } = this.#parts
     const { walked: _, ...start } = this.cursor!
@@ -240,10 +240,6 @@ export class ChangeFeed {
       const after = actorKey(this.#type, this.cursor!.walked ?? '')
       await mesh.catchUp(ANSWER_MS) // [walk-follows-cut]
       page = await nameLists.of(text, this.#type, after, page)
-      if (page === undefined) {
-        this.cursor = start
-        return
-      }
       if (this.end) this.end = { ...this.end, page }
       const steps = stepsOf(page.names.slice(placeOf(page.names, `${after}\0`)), { ...WALK_STEP, first })
       for await (const [actors, found] of this.#portions(steps, asking, (some) =>

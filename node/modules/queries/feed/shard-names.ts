@@ -22,8 +22,6 @@ import { SHARD_NAMES, type ShardNames, type ShardNamesRequest } from '../query-r
 
 type ListParts = Pick<QueryParts, 'mesh' | 'clock' | 'requests' | 'reader' | 'pastLogs' | 'pause'>
 
-/** From this mesh version on, each owner answers the requests of a scan by shard. */
-export const BY_SHARD_VERSION = 2
 /** Names in one read of an inventory. Decoding their rows takes a few milliseconds. */
 const NAMES_PER_READ = 1000
 /** The pages that a peer keeps for walks that may be resumed, and for how long. Each takes a few megabytes. */
@@ -164,14 +162,8 @@ export class NameLists implements WalkNames {
     return 100_000
   }
 
-  async of(
-    walk: string,
-    type: string,
-    after: string,
-    last = this.#kept.get(walk),
-  ): Promise<WalkPage | undefined> {
+  async of(walk: string, type: string, after: string, last = this.#kept.get(walk)): Promise<WalkPage> {
     if (last !== undefined && hasNext(last, after)) return last
-    if (this.#parts.mesh.registry!.version < BY_SHARD_VERSION) return undefined
     const page =
       (last && (await this.#nextPage(last.roster, after))) ??
       (await pageOf(this.#parts, await rosterOf(this.#parts, type, after), after, this.pageSize))

@@ -11,7 +11,6 @@ import { type EncodedState, MOST_CACHED_BYTES } from '../../../kernel/storage/re
 import type { PastParts } from '../../past/parts.ts'
 import { ANSWER_MS, type QueryParts } from '../parts.ts'
 import { type ActorInBlock, NAMES_PER_BULK, STATES_IN_BLOCKS } from '../query-requests.ts'
-import { BY_SHARD_VERSION } from './shard-names.ts'
 import { decodeStates, encodeStates, type Latest } from './states-answer.ts'
 
 /** An answer has no further state once it has this size. */
@@ -62,9 +61,8 @@ export class StatesInMemory {
 
   /** The states of some of these actors, each as of the end of its block. */
   async of(actors: readonly ActorInBlock[]): Promise<ReadonlyMap<ActorKey, StateAndInit>> {
-    const { shards, version } = this.#parts.mesh.registry!
+    const { shards } = this.#parts.mesh.registry!
     const found = new Map<ActorKey, StateAndInit>()
-    if (version < BY_SHARD_VERSION) return found
     const byOwner = Map.groupBy(actors, ([actor]) => shards.of(actor)?.owner)
     await Promise.all(
       Array.from(byOwner, async ([owner, its]) => {

@@ -50,6 +50,7 @@ export interface MeetingInit {
   readonly trust: Trust
   boot(): BootId
   markedVersion(): number
+  hasRisen(): boolean | undefined
   introduce(): Omit<Introduction, 'boot'>
   readonly events: LinkEvents
   refused(peer: PeerId, code: RefusalCode, text: string): void
@@ -230,6 +231,7 @@ export class Meeting {
       trust: this.#init.trust,
       isGiven,
       markedVersion: this.#init.markedVersion(),
+      hasRisen: this.#init.hasRisen(),
       // [reveal-nothing-before-proof]: asked only once the other side has shown that it belongs.
       introduce: () => {
         trust(connection)

@@ -27,7 +27,7 @@ export function writeSignal(kind: Signal, value = 0): Uint8Array {
 
 const LAST_KIND = Math.max(...Object.values(Signal))
 
-/** A kind that only a newer release knows, and that a link ignores. 0.6 closes the link, so new kinds need mesh version 2. */
+/** A kind that only a newer release knows, and that a link ignores. */
 export const isNewerSignal = ([kind = 0]: Uint8Array): boolean => kind > LAST_KIND
 
 /** Undefined for bytes that are no signal. */
