@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest'
 import { failureOfNode, failureOfProgram } from '../snippet-folder.ts'
 import { isQuick, releasedPrograms } from './programs.ts'
 
-describe.each(releasedPrograms())('the programs of $release', ({ programs, examples }) => {
-  test.each(programs.filter((program) => !isQuick(program)))('$path: $name', async (program) => {
+describe.each(releasedPrograms())('the programs of $release', ({ release, programs, examples }) => {
+  test.each(programs.filter((program) => !isQuick(release, program)))('$path: $name', async (program) => {
     expect(await failureOfProgram(program)).toBe('')
   })
 

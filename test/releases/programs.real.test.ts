@@ -4,13 +4,13 @@ import { describe, expect, test } from 'vitest'
 import { failureOfProgram } from '../snippet-folder.ts'
 import { isQuick, releasedPrograms } from './programs.ts'
 
-describe.each(releasedPrograms())('the programs of $release', ({ folder, programs }) => {
+describe.each(releasedPrograms())('the programs of $release', ({ release, folder, programs }) => {
   test('have the right types', async () => {
     expect(programs.length).toBeGreaterThan(30)
     expect(await folder.typeErrors()).toBe('')
   })
 
-  test.each(programs.filter(isQuick))('$path: $name', async (program) => {
+  test.each(programs.filter((program) => isQuick(release, program)))('$path: $name', async (program) => {
     expect(await failureOfProgram(program)).toBe('')
   })
 })

@@ -6,7 +6,7 @@ import { globSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { SnippetFolder, type WrittenProgram } from '../snippet-folder.ts'
 import commits from './commits.json' with { type: 'json' }
-import { PRESENT, type Release } from './installed.ts'
+import { LAST_RELEASE, PRESENT, type Release } from './installed.ts'
 
 const ALL = Object.keys(commits) as Release[]
 
@@ -38,6 +38,6 @@ function programsOf(release: Release): ReleasedPrograms {
 export const releasedPrograms = (): readonly ReleasedPrograms[] =>
   ALL.slice(ALL.indexOf('0.6')).map(programsOf)
 
-/** `test:ci` runs the programs of these documents, which most users begin with. The night runs the others. */
-export const isQuick = ({ path }: WrittenProgram): boolean =>
-  /^README|\/(calls|state|sends-and-alarms|workflows|transactions|client)\.md$/.test(path)
+/** `test:ci` runs the last release's programs of these documents, which most users begin with. The night runs all others. */
+export const isQuick = (release: Release, { path }: WrittenProgram): boolean =>
+  release === LAST_RELEASE && /^README|\/(state|sends-and-alarms|transactions|client)\.md$/.test(path)

@@ -1,4 +1,4 @@
-// The real 0.5 and 0.4 have given these paths and seeds. test/releases/half-done.real.test.ts has their work finished.
+// The real 0.5 and 0.4 have given these paths and seeds. test/releases/half-done.night.test.ts has their work finished.
 
 import { describe, expect, test } from 'vitest'
 import { earlierWrite } from '../../../checkpoint/old-formats/old-work.ts'

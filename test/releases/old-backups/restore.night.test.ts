@@ -1,4 +1,4 @@
-// More of the backups of 0.3, 0.2 and 0.1: encrypted ones, the other commands that read them, and the steps for a data directory.
+// Beside whole.night.test.ts, more of the backups of 0.3, 0.2 and 0.1: encrypted ones, the other commands that read them, and the steps for a data directory.
 
 import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
