@@ -1,6 +1,6 @@
 // What a test run prints beside its failures: its progress, the slowest files, and the files that have skipped tests.
 // The last lines are for programs: `failed: …` for each failure, and `N passed, 0 failed`. Test files that did not load,
-// and uncaught errors, count as failed.
+// and uncaught errors, count as failed. In a release, so does each test of a line `skipped: …` (.ci/run).
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +10,8 @@ type Errors = readonly { readonly message: string }[]
 
 /** The seconds that each file took in its last run, the slowest first. Git ignores this file. */
 const TIMES_FILE = 'test-times.json'
-const SLOWEST_SHOWN = 8
+/** `.ci/run` picks its ten slowest files from those of its runs. */
+const SLOWEST_SHOWN = 10
 /** Often enough that a long run does not look hung, and seldom enough that `.ci/run` fits on a screen or two. */
 const PROGRESS_EVERY_MS = 60_000
 
@@ -38,19 +39,16 @@ export class SummaryReporter implements Reporter {
   /** Runs after the summary of vitest's own reporter. */
   onTestRunEnd(modules: readonly TestModule[], unhandled: Errors): void {
     clearInterval(this.#progress)
+    const ours = modules.filter((module) => !isForeign(module))
     // With `-t`, only a part of each file runs, and all other tests count as skipped.
     if (this.#vitest.config.testNamePattern === undefined) {
       this.#recordTimes(modules)
-      for (const module of modules) {
-        const skipped = countOf(module, 'skipped')
-        if (skipped > 0) print(`skipped: ${skipped} in ${module.relativeModuleId}`)
-      }
+      for (const module of ours) printSkipped(module)
     }
     for (const module of modules.filter(isForeign))
       print(`not counted: ${countOf(module, 'passed')} tests of others in ${module.relativeModuleId}`)
     const failed = [...unhandled.map((error) => failure('uncaught', [error])), ...modules.flatMap(failuresOf)]
     for (const line of failed) print(line)
-    const ours = modules.filter((module) => !isForeign(module))
     const passed = ours.reduce((sum, module) => sum + countOf(module, 'passed'), 0)
     print(`${passed} passed, ${failed.length} failed`)
   }
@@ -75,6 +73,19 @@ const isForeign = (module: TestModule): boolean => module.relativeModuleId.inclu
 
 const countOf = (module: TestModule, state: 'passed' | 'skipped'): number =>
   [...module.children.allTests(state)].length
+
+/** A test that has all its tools, has run, and cannot tell ends with `skip('inconclusive: <why>')`. */
+function printSkipped(module: TestModule): void {
+  const file = module.relativeModuleId
+  let skipped = 0
+  for (const test of module.children.allTests()) {
+    const result = test.result()
+    if (result.state !== 'skipped') continue
+    if (result.note?.startsWith('inconclusive: ')) print(`${result.note}, in ${file}`)
+    else skipped++
+  }
+  if (skipped > 0) print(`skipped: ${skipped} in ${file}`)
+}
 
 const slowestFirst = (times: Readonly<Record<string, number>>) =>
   Object.entries(times).sort(([, a], [, b]) => b - a)

@@ -129,7 +129,10 @@ test('the founder may end as soon as a third peer has started: its actors have t
   await expect.poll(() => founder.admin.status().uptimeMs).toBeGreaterThan(500)
   const since = performance.now()
   const third = await start({ invite })
-  skip(performance.now() - since >= SPREAD_MS, 'this machine needs longer for the copies than a joiner waits')
+  skip(
+    performance.now() - since >= SPREAD_MS,
+    'inconclusive: this machine needs longer for the copies than a joiner waits',
+  )
   await founder[CLOSE]()
   expect(await incrementAll(third)).toEqual(names.map(() => 2))
 })

@@ -16,6 +16,10 @@ export function rowOf({ name, refusal, note = '' }: Setup, asClaimed: boolean): 
   return lineOf([name, asClaimed ? claim : '**fails**', note])
 }
 
+/** Whether the document says that the setup works, or that it does not. */
+export const hasVerdict = (document: string, { name }: Setup): boolean =>
+  document.includes(`\n| ${name} |`) && !document.includes(`\n| ${name} | not tried |`)
+
 /** `rows`: by the names of the setups that were tried. The others keep the rows that they have. */
 export function withRows(
   document: string,

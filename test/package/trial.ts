@@ -14,7 +14,7 @@ export interface Setup {
   readonly tools?: readonly string[]
   /** The packages are installed for this emulated platform. Its Node.js is among the tools. */
   readonly platform?: { readonly os: string; readonly cpu: string }
-  /** What this machine lacks for the setup, if anything. It is then skipped, and keeps its row. */
+  /** What this machine lacks for the setup, if anything. It is then skipped if its row says "not tried", and refused otherwise. */
   readonly lacks?: () => string | undefined
   /** Replaces `npm install ./actor-mesh.tgz`. */
   readonly install?: string

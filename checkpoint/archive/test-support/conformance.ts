@@ -70,14 +70,15 @@ export function conformsToObjectStore(
     expect(await store.list('c/')).toEqual([])
   })
 
-  test.runIf(hasConditions)('of concurrent writers exactly one wins, and its bytes stay', async () => {
-    const stores = await clients(4)
-    for (let round = 0; round < 10; round++) {
-      const won = await Promise.all(stores.map((store, n) => store.put(`r/${round}`, Buffer.from(`${n}`))))
-      expect(won.filter(Boolean)).toHaveLength(1)
-      expect(textOf(await stores[0]!.get(`r/${round}`))).toBe(`${won.indexOf(true)}`)
-    }
-  })
+  if (hasConditions)
+    test('of concurrent writers exactly one wins, and its bytes stay', async () => {
+      const stores = await clients(4)
+      for (let round = 0; round < 10; round++) {
+        const won = await Promise.all(stores.map((store, n) => store.put(`r/${round}`, Buffer.from(`${n}`))))
+        expect(won.filter(Boolean)).toHaveLength(1)
+        expect(textOf(await stores[0]!.get(`r/${round}`))).toBe(`${won.indexOf(true)}`)
+      }
+    })
 
   test('the removal of its last neighbour does not disturb a put', async () => {
     const [one, other] = await clients(2)

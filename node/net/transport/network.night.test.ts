@@ -301,7 +301,7 @@ it('finds members on the local network when asked to', async (context) => {
   const [a, b] = [await peers.start({ mdns: true }), await peers.start({ mdns: true })]
   // A machine without multicast cannot run this.
   await until(() => a.isLinked(b) && b.isLinked(a), [a, b], 5_000).catch(() =>
-    context.skip('no multicast here'),
+    context.skip('inconclusive: no multicast here'),
   )
   const other = await peers.start({ mdns: true, secret: secretOf('z') })
   await new Promise((resolve) => setTimeout(resolve, 500))
