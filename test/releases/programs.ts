@@ -11,13 +11,19 @@ import { LAST_RELEASE, PRESENT, type Release } from './installed.ts'
 const ALL = Object.keys(commits) as Release[]
 
 /** Without package.json, so that the name `actor-mesh` leads to the present package. */
-const TAKEN = [':(glob)**/*.md', ':(glob)**/*.mdx', ':(glob)examples/*.ts', ':(exclude)*.test.ts']
+const TAKEN = [
+  ':(glob)**/*.md',
+  ':(glob)**/*.mdx',
+  ':(glob)examples/*.ts',
+  ':(glob)examples/yjs/server.ts',
+  ':(exclude)*.test.ts',
+]
 
 export interface ReleasedPrograms {
   readonly release: Release
   readonly folder: SnippetFolder
   readonly programs: readonly WrittenProgram[]
-  /** The folder with the examples that are one file each. */
+  /** The folder with the examples that documents import. */
   readonly examples: string
 }
 
