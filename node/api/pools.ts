@@ -6,13 +6,16 @@ export interface Pool<Input, Output> {
    * Gives each input to a worker, and yields the results in the order in which they come. `inputs` is read as fast as the job
    * goes, and the job goes as fast as the loop. Leaving the loop ends the job.
    *
+   * An asynchronous source is asked for its first input at once, so a stream or readline loses nothing. The source is closed when
+   * the loop ends, for whatever reason.
+   *
    * If inputs have failed, it throws an AggregateError after the last result. Its `errors` are the first hundred, with `index`,
    * `input` and `worker`. It throws ACTOR_UNAVAILABLE if no worker can run, and CALL_CANCELLED if somebody has cancelled the job.
    */
   map(inputs: Iterable<Input> | AsyncIterable<Input>): AsyncGenerator<PoolResult<Output>, void>
   /**
    * Starts a job that outlives this process. Resolves when all inputs of an array are stored. Any other iterable is read as fast
-   * as the job goes, by this process, until {@link PoolJob.submitted} resolves.
+   * as the job goes, by this process, until {@link PoolJob.submitted} resolves. A source is taken and closed as by {@link Pool.map}.
    *
    * With the name and the inputs of an existing job, it continues that job. With other inputs, it rejects with BAD_INPUT. A
    * cancelled job begins anew. Rejects with TOO_LARGE or UNSERIALISABLE_STATE for an input that cannot be stored.

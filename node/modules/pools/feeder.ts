@@ -5,12 +5,11 @@
 
 import { setImmediate } from 'node:timers/promises'
 import type { RefOf } from '../../api/actor.ts'
+import type { Inputs } from './held-inputs.ts'
 import { type JobActor, type JobView, wasCancelled } from './job.ts'
 import { FIRST_INPUT } from './job-state.ts'
 import { CHUNK, reaches } from './limits.ts'
 import { encodeInput } from './values.ts'
-
-export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
 
 export class Feeder {
   /** Resolves when the job is known to have these inputs so far, and no others [same-name-same-inputs]. Never rejects. */

@@ -9,7 +9,8 @@ import type { Pool, PoolFailure, PoolJob, PoolProgress, PoolResult } from '../..
 import { runningCall } from '../../api/running-call.ts'
 import { versionsOf } from '../../kernel/type/releases.ts'
 import type { WorkReader } from '../../kernel/type/stored-work.ts'
-import { Feeder, type Inputs } from './feeder.ts'
+import { Feeder } from './feeder.ts'
+import { areInputs, type HeldInputs, hold, type Inputs } from './held-inputs.ts'
 import { type JobView, type ResultPosition, wasCancelled } from './job.ts'
 import { checkWorkers, encodeAll, isGone, JobClient, shown } from './job-client.ts'
 import { FIRST_INPUT, workerName } from './job-state.ts'
@@ -74,7 +75,19 @@ class WorkerPool implements Pool<unknown, unknown> {
     this.#workers = workers
   }
 
-  async *map(inputs: Inputs): AsyncGenerator<PoolResult, void> {
+  map(inputs: Inputs): AsyncGenerator<PoolResult, void> {
+    const held = hold(inputs)
+    const results = this.#resultsOf(held)
+    // A generator that ends before its first `next` runs no `finally` [inputs-are-released].
+    const { return: leave, throw: fail } = results
+    results.return = (value) => leave.call(results, value).finally(held.release)
+    results.throw = (error) => fail.call(results, error).finally(held.release)
+    return results
+  }
+
+  async *#resultsOf({ items: inputs, release }: HeldInputs): AsyncGenerator<PoolResult, void> {
+    using ending = new DisposableStack()
+    ending.defer(release)
     checkInputs(inputs)
     const job = new JobClient(this.#node, `map-${randomUUID()}`, this.#reader)
     const opened = await this.#open(job, true)
@@ -96,6 +109,13 @@ class WorkerPool implements Pool<unknown, unknown> {
   }
 
   async submit(name: string, inputs: Inputs): Promise<PoolJob> {
+    const { items, release } = hold(inputs)
+    const submitting = this.#submit(name, items)
+    submitting.then((job) => job.submitted).then(release, release)
+    return submitting
+  }
+
+  async #submit(name: string, inputs: Inputs): Promise<PoolJob> {
     checkInputs(inputs)
     const job = new JobClient(this.#node, name, this.#reader)
     const encoded = Array.isArray(inputs) ? encodeAll(inputs, 0) : undefined
@@ -176,14 +196,9 @@ class WorkerPool implements Pool<unknown, unknown> {
   }
 }
 
-/** Throws BAD_INPUT. A string is iterable too, but nobody means its characters. */
-function checkInputs(inputs: Inputs): void {
-  if (
-    typeof inputs === 'object' &&
-    inputs !== null &&
-    (Symbol.iterator in inputs || Symbol.asyncIterator in inputs)
-  )
-    return
+/** Throws BAD_INPUT. */
+function checkInputs(inputs: unknown): void {
+  if (areInputs(inputs)) return
   throw new MeshError(
     'BAD_INPUT',
     `inputs is ${shown(inputs)}: give an array, or another iterable such as a generator`,
