@@ -15,17 +15,19 @@ export const GROWTH_FLAG = '--heap-growing-percent=70'
 /** With this much memory or less, V8 chooses a small young generation by itself, which the flag would enlarge. */
 const SMALL_MACHINE_BYTES = 2 ** 30
 
-/** The size that NODE_OPTIONS or `execArgv` gives to a semi-space. The last flag counts, as in Node.js. */
-export function givenSemiSpaceMiB(execArgv: readonly string[]): number | undefined {
+type SizeFlag = 'max-semi-space-size' | 'max-old-space-size' | 'max-heap-size'
+
+/** The size that NODE_OPTIONS or `execArgv` gives with a flag of V8. The last flag counts, as in Node.js. */
+export function givenHeapMiB(flag: SizeFlag, execArgv: readonly string[]): number | undefined {
   const flags = [process.env['NODE_OPTIONS'], ...execArgv].join(' ')
-  const last = [...flags.matchAll(/--max[-_]semi[-_]space[-_]size=(\d+)/g)].at(-1)
+  const last = [...flags.replaceAll('_', '-').matchAll(new RegExp(`--${flag}="?(\\d+)`, 'g'))].at(-1)
   return last && Number(last[1])
 }
 
 /** What to add to `execArgv` for the Node.js of a peer that we start [own-flag-wins]. */
 export function youngGenerationFlags(execArgv: readonly string[] = []): readonly string[] {
   const isSmall = Math.min(process.constrainedMemory() || Infinity, totalmem()) <= SMALL_MACHINE_BYTES
-  return isSmall || givenSemiSpaceMiB(execArgv) !== undefined ? [] : [SEMI_SPACE_FLAG]
+  return isSmall || givenHeapMiB('max-semi-space-size', execArgv) !== undefined ? [] : [SEMI_SPACE_FLAG]
 }
 
 /**

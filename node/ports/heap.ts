@@ -8,10 +8,8 @@
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { givenSemiSpaceMiB } from './heap-flags.ts'
+import { heapLimit } from './heap-limit.ts'
 
-/** Of the heap's limit, this much is for young objects only: three semi-spaces, by default of up to 64 MiB. */
-const YOUNG_BYTES = 3 * (givenSemiSpaceMiB(process.execArgv) || 64) * 2 ** 20
 /** Large things may fill this share of the heap. The rest is for small calls, and for the errors of estimates. */
 const FULL = 0.8
 /** Less always fits, so that a full heap stops only heavy users. */
@@ -26,16 +24,8 @@ const GARBAGE_PER_HEAP = 2
 let collector: NodeJS.GCFunction | undefined
 let lastCollection = { liveBytes: 0, pausesUntil: 0 }
 
-const oldLimitOf = (limit: number): number => Math.max(limit - YOUNG_BYTES, limit / 3)
-
-/** The limit of the old generation, in bytes. */
-export const heapLimit = (): number => oldLimitOf(getHeapStatistics().heap_size_limit)
-
 /** The share of the heap that is in use, with its garbage. */
-export function realHeapUsed(): number {
-  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
-  return used / oldLimitOf(limit)
-}
+export const realHeapUsed = (): number => getHeapStatistics().used_heap_size / heapLimit()
 
 /**
  * [full-heap-admits-nothing-large]. `weigh` gives a closer figure than `mostBytes`, and runs only if that matters.
@@ -43,8 +33,8 @@ export function realHeapUsed(): number {
  */
 export function hasHeapFor(mostBytes: number, weigh?: () => number): boolean {
   if (mostBytes < SMALL_BYTES) return true
-  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics()
-  const room = FULL * oldLimitOf(limit)
+  const used = getHeapStatistics().used_heap_size
+  const room = FULL * heapLimit()
   if (used + mostBytes <= room) return true
   const bytes = weigh?.() ?? mostBytes
   if (bytes < SMALL_BYTES || used + bytes <= room) return true
