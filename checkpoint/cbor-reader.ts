@@ -82,8 +82,11 @@ export function textAt(bytes: Buffer, from: number, to: number): string {
   return bytes.toString(undefined, from, to)
 }
 
+/** The error for bytes that no writer of ours has made. */
+export class NoValue extends Error {}
+
 export function refuse(why: string): never {
-  throw new Error(`bytes that hold no value: ${why}`)
+  throw new NoValue(`bytes that hold no value: ${why}`)
 }
 
 /** The key list shared by objects of the same shape within one value. */

@@ -4,6 +4,7 @@
 
 import { createRequire } from 'node:module'
 import type * as Encoding from '@exodus/bytes/encoding-lite.js'
+import { rethrowUnless } from './expected-errors.ts'
 
 type Decoder = InstanceType<typeof Encoding.TextDecoder>
 
@@ -63,7 +64,8 @@ class LineDecoder {
     let text: string
     try {
       text = this.#decoder.decode(bytes, { stream })
-    } catch {
+    } catch (error) {
+      rethrowUnless(error, TypeError)
       throw new NotText(this.#line)
     }
     // Binary files, and UTF-16 without its mark, can be valid UTF-8.

@@ -5,6 +5,7 @@
 // be run again.
 
 import { crc32 } from 'node:zlib'
+import { rethrowUnless } from '../checkpoint/expected-errors.ts'
 import { reasonOf } from '../checkpoint/store/errors.ts'
 import { hasCode, MeshError } from '../node/api/errors.ts'
 import type { ImportedActor } from '../node/api/inspection.ts'
@@ -134,6 +135,7 @@ async function check(chunks: Chunks): Promise<WantedLines> {
       wanted.set(at++, { name, isDeletion: state === undefined, checksum: crc32(object.json) })
     }
   } catch (error) {
+    rethrowUnless(error, UsageError, MeshError, UnfitJson)
     const message = `${reasonOf(error)}. Nothing was imported`
     throw hasCode(error, 'TOO_LARGE') ? new MeshError('TOO_LARGE', message) : new UsageError(message)
   }
@@ -146,6 +148,7 @@ function actorIn({ line, index, json }: InputObject): ImportedActor {
   try {
     return fromLine(json)
   } catch (error) {
+    rethrowUnless(error, UnfitJson, MeshError)
     if (!(error instanceof UnfitJson))
       throw new UsageError(`line ${line}${item.map((at) => `, at [${at}]`)}: ${reasonOf(error)}`)
     const { path, line: within = lineAt(json, path) } = error.fault

@@ -5,6 +5,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { rethrowUnless } from '../checkpoint/expected-errors.ts'
 import { reasonOf } from '../checkpoint/store/errors.ts'
 import { commandLine } from '../node/api/command-line.ts'
 import type { PoolProgress } from '../node/api/pools.ts'
@@ -158,15 +159,16 @@ function inputOf(
       `it has more than the ${REQUEST_BYTES} bytes that a command can send. Submit the name of a file in its place`,
     )
   if (bytes.length > REQUEST_BYTES) throw tooLarge()
+  const text = lineText(bytes)
+  if (text.trim() === '') return undefined
+  if (text.includes('\r'))
+    throw wrong('it has a carriage return before its end. Save the file with LF or CRLF as line ends')
   let input: unknown
   try {
-    const text = lineText(bytes)
-    if (text.trim() === '') return undefined
-    if (text.includes('\r'))
-      throw new Error('it has a carriage return before its end. Save the file with LF or CRLF as line ends')
     input = isText ? text : readJson(text)
     fromTagged(input)
   } catch (error) {
+    rethrowUnless(error, UnfitJson)
     const advice = "For lines of plain text, add --text. For a JSON array, pipe it through jq -c '.[]'"
     throw wrong(reasonOf(isNotJson(error) ? new UnfitJson({ ...error.fault, advice }) : error))
   }

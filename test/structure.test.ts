@@ -134,6 +134,7 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     ],
   ],
   ['a file beside a module', checkBannedNames, [at('cli/x.ts', "new URL('./y.js', import.meta.url)")]],
+  ['the global Temporal', checkBannedNames, [at('node/x.ts', 'globalThis.Temporal.Now.instant()')]],
   ['a promise hook', checkBannedNames, [at('node/x.ts', 'promiseHooks.onInit(note)')]],
 ])('is reported: %s', (_name, check, files) => {
   const found = check(files)

@@ -161,7 +161,11 @@ const BANNED: readonly (readonly [names: readonly string[], why: string])[] = [
     'the build moves modules into chunks, so use entryUrl or PACKAGE_ROOT of node/entries.ts',
   ],
   [['promiseHooks', 'createHook'], 'a hook slows down every promise of the app (ADR 0017)'],
+  [['Temporal'], 'some builds of Node.js lack it, so use temporal() of node/ports/temporal.ts'],
 ]
+
+/** The files that give the others a replacement for a banned name. */
+const REPLACEMENTS: readonly string[] = ['node/entries.ts', 'node/ports/temporal.ts']
 
 const isTest = (path: string): boolean => path.endsWith('.test.ts') || path.includes('/test-support/')
 const folderOf = (path: string): string => (path.includes('/') ? path.slice(0, path.indexOf('/')) : '')
@@ -284,7 +288,7 @@ export function checkPurity(files: readonly SourceFile[]): Violation[] {
 export function checkBannedNames(files: readonly SourceFile[]): Violation[] {
   return files
     .filter(({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && !isTest(path))
-    .filter(({ path }) => path !== 'node/entries.ts')
+    .filter(({ path }) => !REPLACEMENTS.includes(path))
     .flatMap((file) =>
       usesOf(file, BANNED).map((detail) => ({ rule: 'banned name', path: file.path, detail })),
     )

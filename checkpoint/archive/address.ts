@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { rethrowUnless } from '../expected-errors.ts'
 import { areCredentials, CREDENTIALS_NEED } from './bucket-credentials.ts'
 import { type BucketPlace, badAddress, bucketPlaceOf } from './bucket-place.ts'
 import { DirectoryObjects } from './directory.ts'
@@ -98,7 +99,8 @@ function pathOf(url: string): string {
   if (/[?#]/.test(url)) throw bad
   try {
     return fileURLToPath(url)
-  } catch {
+  } catch (error) {
+    rethrowUnless(error, TypeError, URIError)
     throw bad
   }
 }

@@ -1,6 +1,7 @@
 // References to actors as values. A stored reference only says which actor it means. The reader makes it usable again, so
 // every decoder passes a function for that.
 
+import { NoValue } from '../cbor-reader.ts'
 import { isBytes } from '../realms.ts'
 
 /**
@@ -47,6 +48,6 @@ const isName = (value: unknown): value is string => typeof value === 'string' &&
 /** Reads the result of {@link contentOf}. Throws for other content. */
 export function referentOf([type, name, init = new Uint8Array()]: readonly unknown[]): Referent {
   if (!isName(type) || !isName(name) || !isBytes(init))
-    throw new Error('a reference to an actor that names none')
+    throw new NoValue('a reference to an actor that names none')
   return { type, name, init }
 }

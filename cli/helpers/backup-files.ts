@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { checkAddress, isInBucket } from '../../checkpoint/archive/address.ts'
 import { writeWhole } from '../../checkpoint/archive/whole-file.ts'
+import { rethrowUnless, SYSTEM_ERROR } from '../../checkpoint/expected-errors.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
 import type { SentBackup } from '../../node/ops/control/file-routes.ts'
 import { identityOf } from '../../node/ops/control/location.ts'
@@ -98,10 +99,20 @@ export async function withSource<Result>(
   }
   return withTemporaryFolder(run, async (folder) => {
     const copy = join(folder, 'backup')
-    await writeFile(copy, address === undefined ? io.input() : createReadStream(address), {
-      mode: 0o600,
-    }).catch((cause: unknown) => Promise.reject(noTemporaryFile(cause)))
     const name = address ?? 'standard input'
+    // A generator opens the pipe only once `writeFile` listens, so no error of the stream comes too early.
+    async function* piped(): AsyncGenerator<Buffer> {
+      try {
+        yield* address === undefined ? io.input() : createReadStream(address)
+      } catch (cause) {
+        rethrowUnless(cause, SYSTEM_ERROR)
+        throw new UsageError(`${name} cannot be read: ${reasonOf(cause)}`, { cause })
+      }
+    }
+    await writeFile(copy, piped(), { mode: 0o600 }).catch((cause: unknown) => {
+      rethrowUnless(cause, SYSTEM_ERROR)
+      throw noTemporaryFile(cause)
+    })
     return renaming(copy, name, () => use(copy, name))
   })
 }
@@ -110,6 +121,7 @@ function addressOf(url: string, cwd: string): string {
   try {
     return checkAddress({ url }, cwd)
   } catch (error) {
+    rethrowUnless(error, RangeError)
     throw new ControlError({ code: 'BAD_INPUT', message: reasonOf(error) })
   }
 }

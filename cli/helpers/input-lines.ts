@@ -3,6 +3,7 @@
 
 import { createReadStream, statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { rethrowUnless, SYSTEM_ERROR } from '../../checkpoint/expected-errors.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
 import { NotText, textsOf } from '../../checkpoint/text.ts'
 import { MAX_BODY_BYTES } from '../../node/ops/control/wire.ts'
@@ -33,8 +34,10 @@ const CHUNK_BYTES = 2 ** 20
 export function sourceOf({ io }: CommandRun, given: unknown, ifMissing: string): LineSource {
   const file = typeof given === 'string' && given !== '-' ? resolve(io.cwd, given) : undefined
   if (file === undefined && io.isInteractive) throw new UsageError(ifMissing)
-  const unreadable = (error: unknown): Error =>
-    new UsageError(`${file ?? 'the input'} cannot be read: ${reasonOf(error)}`)
+  function unreadable(error: unknown): Error {
+    rethrowUnless(error, SYSTEM_ERROR)
+    return new UsageError(`${file ?? 'the input'} cannot be read: ${reasonOf(error)}`)
+  }
   let size: number | undefined
   try {
     const found = file === undefined ? undefined : statSync(file)

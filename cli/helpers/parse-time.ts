@@ -1,5 +1,7 @@
 // Durations and points in time on the command line. Each parser throws a UsageError that shows the expected form.
 
+import { rethrowUnless } from '../../checkpoint/expected-errors.ts'
+import { type PlainDateTime, temporal, type ZonedDateTime } from '../../node/ports/temporal.ts'
 import { msOf } from '../../testnet/duration.ts'
 import { UsageError } from './errors.ts'
 
@@ -56,15 +58,17 @@ export function parseTime(text: string, flag: string, now = Date.now()): number 
 function timeOf({ year, month = '', day = '', clock, zone }: Record<string, string>, given: string): number {
   const number = `${MONTHS.indexOf(month) + 1 || month}`
   const local = `${year}-${number.padStart(2, '0')}-${day.padStart(2, '0')}T${clock}`
-  let plain: Temporal.PlainDateTime
+  const { Instant, Now, PlainDateTime } = temporal()
+  let plain: PlainDateTime
   try {
-    if (zone) return Temporal.Instant.from(local + zone.replace(/UTC|GMT/, 'Z')).epochMilliseconds
-    plain = Temporal.PlainDateTime.from(local)
-  } catch {
+    if (zone) return Instant.from(local + zone.replace(/UTC|GMT/, 'Z')).epochMilliseconds
+    plain = PlainDateTime.from(local)
+  } catch (error) {
+    rethrowUnless(error, RangeError)
     return Number.NaN
   }
-  const inZone = (disambiguation: 'earlier' | 'later'): Temporal.ZonedDateTime =>
-    plain.toZonedDateTime(Temporal.Now.timeZoneId(), { disambiguation })
+  const inZone = (disambiguation: 'earlier' | 'later'): ZonedDateTime =>
+    plain.toZonedDateTime(Now.timeZoneId(), { disambiguation })
   const earlier = inZone('earlier')
   const later = inZone('later')
   if (earlier.equals(later)) return earlier.epochMilliseconds

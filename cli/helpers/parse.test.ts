@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { parseBytes } from '../../node/adapters/environment.ts'
 import { printable } from '../../node/ops/observe/printable.ts'
+import { temporal } from '../../node/ports/temporal.ts'
 import { duration, percentile, table } from './output.ts'
 import { parseActor, parseAddress, parseArgument, parseCount, parseLabels, parseResources } from './parse.ts'
 import { parseDuration, parseTime } from './parse-time.ts'
@@ -165,7 +166,7 @@ test.each([
 test.each(['2026-10-25 02:30', '2026-03-29 02:30'])(
   'the local time %s, which is not one time, is refused',
   (text) => {
-    const zone = vi.spyOn(Temporal.Now, 'timeZoneId').mockReturnValue('Europe/Berlin')
+    const zone = vi.spyOn(temporal().Now, 'timeZoneId').mockReturnValue('Europe/Berlin')
     onTestFinished(() => zone.mockRestore())
     expect(() => parseTime(text, '--at')).toThrow(/02:30\+0[12]:00 or .+02:30\+0[12]:00/)
   },

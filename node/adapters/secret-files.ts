@@ -1,7 +1,8 @@
 // Reads the files that flags and environment variables name: secrets, invites and keys.
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { textOf } from '../../checkpoint/text.ts'
+import { rethrowUnless, SYSTEM_ERROR } from '../../checkpoint/expected-errors.ts'
+import { NotText, textOf } from '../../checkpoint/text.ts'
 import { commandLine } from '../api/command-line.ts'
 import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
@@ -38,7 +39,8 @@ function readTextFile(flag: string, file: string): string {
   try {
     text = textOf(readFileSync(file)).trim()
   } catch (error) {
-    throw new MeshError('BAD_INPUT', `${flag}: cannot read ${file}: ${(error as Error).message}`)
+    rethrowUnless(error, SYSTEM_ERROR, NotText)
+    throw new MeshError('BAD_INPUT', `${flag}: cannot read ${file}: ${error.message}`)
   }
   if (text === '') throw new MeshError('BAD_INPUT', `${flag}: ${file} is empty`)
   return text

@@ -1,6 +1,7 @@
 // The packages that only one feature needs. They are optional peer dependencies, so that no other app has to install them.
 
 import { createRequire } from 'node:module'
+import { rethrowUnless } from '../../checkpoint/expected-errors.ts'
 import { PACKAGE_ROOT } from '../entries.ts'
 import { MeshError } from './errors.ts'
 
@@ -12,6 +13,7 @@ export function checkInstalled(name: string, feature: string): void {
   try {
     createRequire(new URL('package.json', PACKAGE_ROOT)).resolve(name)
   } catch (cause) {
+    rethrowUnless(cause, 'MODULE_NOT_FOUND')
     throw new MeshError(
       'BAD_INPUT',
       `${feature} needs the package ${name}. Run this in the project that has actor-mesh: npm install ${name}`,

@@ -6,6 +6,7 @@
 // `JSON.parse` builds the value, and one pass over the text finds what it has changed. A reviver would be ten times slower, and
 // never sees the first of two keys.
 
+import { rethrowUnless } from '../../checkpoint/expected-errors.ts'
 import { MAX_DEPTH } from '../../checkpoint/records/checked.ts'
 import { shortened } from './shortened.ts'
 import { FLATTEN } from './unfit-values.ts'
@@ -72,8 +73,9 @@ export function readJson(text: string): unknown {
   try {
     value = JSON.parse(text)
   } catch (error) {
+    rethrowUnless(error, SyntaxError)
     // V8 names the position of each fault but a misplaced token, which the scan finds.
-    const position = / JSON at position (\d+)( \(line \d+ column \d+\))?$/.exec((error as Error).message)?.[1]
+    const position = / JSON at position (\d+)( \(line \d+ column \d+\))?$/.exec(error.message)?.[1]
     scan(text, Number(position ?? text.trimEnd().length))
   }
   scan(text)

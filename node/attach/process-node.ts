@@ -4,7 +4,8 @@
 import cluster from 'node:cluster'
 import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
-import { checkUser, decodeUser } from '../../checkpoint/records/codec.ts'
+import { rethrowUnless } from '../../checkpoint/expected-errors.ts'
+import { checkUser, decodeUser, UnserialisableValue } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { machineOf, type PeerId, parseActorKey } from '../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
@@ -38,7 +39,7 @@ import { SocketHolder } from '../modules/connections/socket-holder.ts'
 import { KeyValue } from '../modules/kv/kv.ts'
 import { cursorOf } from '../modules/queries/feed/cursor.ts'
 import { changeLoops } from '../modules/queries/feed/feed-loops.ts'
-import { makeIndexRef, queriedIndex, queriedType } from '../modules/queries/reads/index-ref.ts'
+import { makeIndexRef, queriedIndex, queriedType, takeNames } from '../modules/queries/reads/index-ref.ts'
 import { WatchReader, type WatchRelay } from '../modules/watches/reader.ts'
 import { serveMetrics, unavailablePage } from '../ops/metrics/server.ts'
 import {
@@ -481,8 +482,10 @@ class ProcessNode {
     return indexThrough(ref, QUERY_OF_NODE)
   }) as IndexOf
 
-  readonly states = ((given: Type, all: Iterable<string>, options: QueryOptions = {}) =>
-    this.#withPeer((peer) => asNode(() => peer.states(given as never, all, options)), options)) as StatesOf
+  readonly states = (async (given: Type, all: Iterable<string>, options: QueryOptions = {}) => {
+    const names = takeNames(all) ?? all // The app may change its list while the read waits for a peer.
+    return this.#withPeer((peer) => asNode(() => peer.states(given as never, names, options)), options)
+  }) as StatesOf
 
   readonly changes = ((given: Type, options: ChangesOptions = {}) => {
     const { type } = queriedType(this.#tenancy.types, given)
@@ -593,7 +596,8 @@ class ProcessNode {
     try {
       checkUser(args, 'arguments')
     } catch (cause) {
-      throw new MeshError('BAD_INPUT', `${name}: ${(cause as Error).message}. Give plain data`, { cause })
+      rethrowUnless(cause, UnserialisableValue)
+      throw new MeshError('BAD_INPUT', `${name}: ${cause.message}. Give plain data`, { cause })
     }
     const operation = {
       name,

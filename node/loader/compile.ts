@@ -97,8 +97,9 @@ export function transform(source: CompileInput, globals: Record<string, string> 
     }
     return { code: run('commonjs'), format: 'commonjs', imports: [] }
   } catch (report) {
+    if (typeof report !== 'string') throw report
     // SWC throws a text: the problem, and then an excerpt under its place.
-    const [, problem, line] = /^\s*x (.*)[\s\S]*?,-\[.*:(\d+):\d+\]/.exec(String(report)) ?? []
+    const [, problem, line] = /^\s*x (.*)[\s\S]*?,-\[.*:(\d+):\d+\]/.exec(report) ?? []
     throw new SyntaxError(problem ? `${problem} (${file}:${line})` : `${report} (${file})`)
   }
 }

@@ -63,7 +63,8 @@ function asked<Answer>(
   try {
     return read(answer)
   } catch (error) {
-    const where = (error instanceof WrongShape && error.path) || 'it'
+    if (!(error instanceof WrongShape)) throw error
+    const where = error.path || 'it'
     throw new WorkloadError(
       `the workload ${name} does not work: its ${method} has to answer with ${expected}, and ${where} is something else`,
     )

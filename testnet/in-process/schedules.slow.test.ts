@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { Schedule } from '../../node/api/schedule-types.ts'
+import { temporal } from '../../node/ports/temporal.ts'
 import { createTestMesh } from './index.ts'
 
 const HOUR = 3_600_000
@@ -127,7 +128,7 @@ test('[same-interval-keeps-time]: intervals that a method sets again keep their 
 test('a stored calendar that would be refused today goes on, also if onActivate sets it again', async () => {
   const plan: Plan = (schedule) => schedule.cron('0 10 * * *', { timeZone: 'BST' }, 'run')
   // An earlier release took each zone that Intl knows.
-  const lenient = vi.spyOn(Temporal.Now, 'zonedDateTimeISO').mockReturnValue(undefined as never)
+  const lenient = vi.spyOn(temporal().Now, 'zonedDateTimeISO').mockReturnValue(undefined as never)
   onTestFinished(() => lenient.mockRestore())
   const { mesh, job } = await stage(plan)
   await job.look()

@@ -1,9 +1,11 @@
 // The times of alarms that repeat: at a fixed interval, or by the calendar of a time zone.
 
 import { createRequire } from 'node:module'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import type { Rhythm } from '../../../checkpoint/records/task-queue.ts'
 import { MeshError } from '../../api/errors.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
+import { temporal } from '../../ports/temporal.ts'
 import { textOf } from '../messages/remote-error.ts'
 
 const require = createRequire(PACKAGE_ROOT)
@@ -59,11 +61,13 @@ function doubtAboutZone(timeZone: string): string | undefined {
   if (/^Etc\/GMT[+-]0?[1-9]/i.test(timeZone))
     return `the sign of that zone is the opposite of its offset. ${advice}`
   if (/^[EM]ST$/i.test(timeZone)) return `that zone has no summer time. ${advice}`
+  const { Now } = temporal()
   try {
     // Unlike Intl, Temporal knows only IANA's names. To Intl, BST is the time of Bangladesh.
-    Temporal.Now.zonedDateTimeISO(timeZone)
+    Now.zonedDateTimeISO(timeZone)
     return undefined
-  } catch {
+  } catch (error) {
+    rethrowUnless(error, RangeError)
     return `that is no time zone of the IANA database. ${advice}`
   }
 }

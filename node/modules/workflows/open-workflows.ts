@@ -1,7 +1,9 @@
 // Lists the open workflows of the whole mesh, from any peer: it asks each owner (workflows/workflow-census.ts), and merges.
 
 import { inspect } from 'node:util'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { decode } from '../../../checkpoint/records/codec.ts'
+import { text, WrongShape } from '../../../checkpoint/shapes.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
@@ -101,8 +103,9 @@ export class OpenWorkflows {
 
 function placeAfter(after: string): WorkflowListPosition {
   try {
-    return listPlace(JSON.parse(after))
-  } catch {
+    return listPlace(JSON.parse(text()(after)))
+  } catch (error) {
+    rethrowUnless(error, SyntaxError, WrongShape)
     throw new MeshError('BAD_INPUT', `after is ${inspect(after)}: give the "next" of a page, or leave it out`)
   }
 }

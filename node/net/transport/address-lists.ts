@@ -2,6 +2,7 @@
 
 import { BlockList, isIP, isIPv6, type LookupFunction } from 'node:net'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { hostOf, isPlainTcp } from './addresses.ts'
 import { EXCLUDED, TransportError } from './errors.ts'
 import { addressesOf, lookUpWith } from './names.ts'
@@ -63,6 +64,7 @@ function listOf(name: string, entries: readonly string[]): BlockList {
       if (bits === undefined) list.addAddress(host, familyOf(host))
       else list.addSubnet(host, Number(bits), familyOf(host))
     } catch (cause) {
+      rethrowUnless(cause, 'ERR_INVALID_ADDRESS', 'ERR_OUT_OF_RANGE')
       throw new TransportError(
         'BAD_ADDRESS',
         `${name} has "${entry}": give an IP address without a port, or a network such as 10.0.0.0/8`,

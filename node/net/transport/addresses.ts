@@ -25,11 +25,12 @@ const bad = (text: string, why: string): TransportError =>
 export const parseAddress = (text: string): Multiaddr => {
   if (text.length > MAX_TEXT) throw bad(`${text.slice(0, 32)}…`, 'it is far too long')
   const trimmed = text.trim()
+  const path = trimmed.startsWith('/') ? trimmed : fromWords(trimmed, text)
   let parsed: Multiaddr
   try {
-    parsed = multiaddr(trimmed.startsWith('/') ? trimmed : fromWords(trimmed, text))
+    parsed = multiaddr(path)
   } catch (error) {
-    throw error instanceof TransportError ? error : bad(text, messageOf(error))
+    throw bad(text, messageOf(error)) // The library's refusals share no class.
   }
   const names = protocolsOf(parsed)
   if (names.includes('p2p-circuit')) throw bad(text, 'peers find their relays themselves')

@@ -4,10 +4,11 @@
 // anything is dialled.
 
 import { createHash } from 'node:crypto'
-import { readPlain } from '../../../checkpoint/cbor-reader.ts'
+import { NoValue, readPlain } from '../../../checkpoint/cbor-reader.ts'
 import { writePlain } from '../../../checkpoint/cbor-writer.ts'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
-import { list, object, optional, text, where } from '../../../checkpoint/shapes.ts'
+import { list, object, optional, text, WrongShape, where } from '../../../checkpoint/shapes.ts'
 import { publicKey } from '../../driver/registry-shapes.ts'
 import { parseAddress } from './addresses.ts'
 import { messageOf, TransportError } from './errors.ts'
@@ -93,10 +94,11 @@ export const decodeInvite = (pasted: string): Invite => {
     throw bad('its checksum is wrong, so part of it is missing or mistyped')
   try {
     const { m, k, i, s, a, b } = payload(readPlain(body))
-    if (i !== id) throw new Error('its ID is mistyped')
+    if (i !== id) throw new RangeError('its ID is mistyped')
     for (const address of [...a, ...(b ?? [])]) parseAddress(address)
     return { meshId: m, meshKey: k, id, secret: new Uint8Array(s), addresses: a, ...(b && { spare: b }) }
   } catch (error) {
+    rethrowUnless(error, NoValue, WrongShape, RangeError, TransportError)
     throw bad(`its content is malformed (${messageOf(error)})`)
   }
 }

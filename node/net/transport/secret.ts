@@ -10,8 +10,9 @@ import {
   sign,
   verify,
 } from 'node:crypto'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { keyBytesOf } from '../../../checkpoint/key-text.ts'
-import { textOf } from '../../../checkpoint/text.ts'
+import { NotText, textOf } from '../../../checkpoint/text.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import { DAMAGED, readSmallFile } from './checked-file.ts'
 import { TransportError } from './errors.ts'
@@ -43,7 +44,8 @@ export const readSecretFile = async (
   const bytes = await readSmallFile(path, warn)
   try {
     return bytes && parseSecret(textOf(bytes))
-  } catch {
+  } catch (error) {
+    rethrowUnless(error, NotText, TransportError)
     return DAMAGED
   }
 }

@@ -14,7 +14,9 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { resolve } from 'node:path'
 import type { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { WrongShape } from '../../../checkpoint/shapes.ts'
+import { UnfitJson } from '../../api/read-json.ts'
 import { shortened } from '../../api/shortened.ts'
 import { createPeerServer } from '../../net/http/http-turns.ts'
 import {
@@ -280,7 +282,8 @@ async function readBody(request: IncomingMessage, { parse }: RouteHandler): Prom
   try {
     const json = Buffer.concat(chunks)
     return parse ? parse(json) : JSON.parse(json.toString('utf8'))
-  } catch {
+  } catch (error) {
+    rethrowUnless(error, SyntaxError, UnfitJson)
     throw badInput('the request body is not JSON')
   }
 }

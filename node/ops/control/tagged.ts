@@ -3,9 +3,12 @@
 
 import { types } from 'node:util'
 import { TYPED_ARRAYS } from '../../../checkpoint/cbor.ts'
+import { NoValue } from '../../../checkpoint/cbor-reader.ts'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { contentOf, Reference, referentOf } from '../../../checkpoint/records/reference.ts'
 import { digitsOf, type JsonPath, UnfitJson } from '../../api/read-json.ts'
+import { type Instant, temporal } from '../../ports/temporal.ts'
 
 /** For any value that a state can have. docs/reference/cli.md lists the tags. */
 export function toTagged(value: unknown): unknown {
@@ -53,11 +56,13 @@ function dateIn(text: unknown): Date {
   return new Date(instant.epochMilliseconds)
 }
 
-function instantIn(text: string): Temporal.Instant | undefined {
+function instantIn(text: string): Instant | undefined {
   if (/:\d\d:60/.test(text)) return undefined // Temporal makes 59 of a leap second.
+  const { Instant } = temporal()
   try {
-    return Temporal.Instant.from(/^([+-]\d\d)?\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00Z` : text)
-  } catch {
+    return Instant.from(/^([+-]\d\d)?\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00Z` : text)
+  } catch (error) {
+    rethrowUnless(error, RangeError)
     return undefined
   }
 }
@@ -82,8 +87,8 @@ function mapIn(pairs: unknown): Map<unknown, unknown> {
 function referenceIn(parts: unknown): Reference {
   try {
     if (Array.isArray(parts) && parts.length <= 3) return new Reference(referentOf(parts))
-  } catch {
-    // The error below has advice.
+  } catch (error) {
+    rethrowUnless(error, NoValue) // The error below has advice.
   }
   return expected('{"$actor":[type,name]}')
 }

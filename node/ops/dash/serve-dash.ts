@@ -13,6 +13,7 @@ import { readFile } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { PACKAGE_ROOT } from '../../entries.ts'
 import { listenAt } from '../../net/http/http-listening.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
@@ -200,7 +201,8 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
   }
   try {
     return text === '' ? undefined : JSON.parse(text)
-  } catch {
+  } catch (error) {
+    rethrowUnless(error, SyntaxError)
     throw new ControlError({ code: 'BAD_INPUT', message: 'the request is not JSON' })
   }
 }

@@ -5,6 +5,7 @@ import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } 
 import { Server as NetServer } from 'node:net'
 import { type Duplex, pipeline, Readable } from 'node:stream'
 import type { WebSocketServer } from 'ws'
+import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { MeshError } from '../../api/errors.ts'
 import { inTurns } from '../../net/http/http-turns.ts'
 import { outlastBalancers } from '../../net/http/idle-connections.ts'
@@ -101,7 +102,8 @@ function requestOf({ socket, headers, url, method = 'GET' }: IncomingMessage): R
     for (const name in headers) request.headers.set(name, String(headers[name]))
     request.headers.append('x-forwarded-for', socket.remoteAddress ?? 'unknown')
     return request
-  } catch {
+  } catch (error) {
+    rethrowUnless(error, TypeError)
     throw new RequestRefused('BAD_REQUEST', 'The method, the URL or a header is impossible.')
   }
 }

@@ -3,7 +3,8 @@
 
 import { unflatten } from 'devalue'
 import { COLLIDING, collide } from '../../../checkpoint/collisions.ts'
-import { count, object, optional, text, variants, where } from '../../../checkpoint/shapes.ts'
+import { type ErrorKind, rethrowUnless } from '../../../checkpoint/expected-errors.ts'
+import { count, object, optional, text, variants, WrongShape, where } from '../../../checkpoint/shapes.ts'
 import { decoderFor } from '../../../checkpoint/text.ts'
 import { readJson, UnfitJson } from '../../api/read-json.ts'
 import type { CallSession } from '../../kernel/call/internal-options.ts'
@@ -19,6 +20,8 @@ export const MAX_DEPTH = 64
 const VALUES_PER_CHARACTER = 32
 /** The memory that one character of a body can take when it is decoded: `{},` has three. */
 const MOST_PER_CHARACTER = 24
+/** The memory for each comma, colon or opening bracket, which a value needs. `["Map"],` has two, and makes an empty Map. */
+const MOST_PER_MARK = 96
 /** The most BigInts, and digits of each. Long ones are slow to read, and many with one hash make a Set slow. */
 export const MAX_BIG = 1000
 /** What devalue may build: only what the mesh can store. */
@@ -31,6 +34,7 @@ const SLOT_BYTES = 12
 /** Beyond this key, or after such a gap, V8 wastes no slots. */
 const MAX_SLOT = 5000
 const MAX_GAP = 1040
+const NOT_DEVALUE = 'This was not written by devalue.'
 
 const bad = (detail: string): RequestRefused => new RequestRefused('BAD_REQUEST', detail)
 
@@ -47,16 +51,20 @@ export function checkLength(what: string, text: string, most: number): void {
 const tooDeep = (): RequestRefused =>
   new RequestRefused('TOO_LARGE', `A value contains itself, or has more than ${MAX_DEPTH} levels.`)
 
-function attempt<Value>(read: () => Value, detail: string): Value {
+/** Refuses the request with `detail` if `read` throws an error of one of the `kinds`. */
+function attempt<Value>(read: () => Value, detail: string, ...kinds: readonly ErrorKind[]): Value {
   try {
     return read()
   } catch (error) {
-    throw error instanceof RequestRefused ? error : bad(detail)
+    rethrowUnless(error, ...kinds)
+    throw bad(detail)
   }
 }
 
-export const decodeText = (bytes: Uint8Array): string =>
-  attempt(() => decoderFor(bytes).decode(bytes), 'Send UTF-8.')
+export function decodeText(bytes: Uint8Array): string {
+  const decoder = decoderFor(bytes)
+  return attempt(() => decoder.decode(bytes), 'Send UTF-8.', TypeError)
+}
 
 function plainJsonIn(body: string): unknown {
   try {
@@ -76,16 +84,28 @@ export function decodeValue(
   encoding: Encoding,
   maxBytes: number,
 ): { readonly value: unknown; readonly bytes: number } {
-  if (!hasHeapFor(body.length * MOST_PER_CHARACTER)) throw gatewayFull() // [full-heap-admits-nothing-large]
+  if (!hasHeapFor(body.length * MOST_PER_CHARACTER, () => weightOf(body))) throw gatewayFull() // [full-heap-admits-nothing-large]
   const contents: CollectionContents = new Map()
   const maxValues = body.length * VALUES_PER_CHARACTER
   const maxSlots = Math.min(maxBytes, 8 * maxValues) + MAX_SLOT
   const value =
     encoding === 'json'
       ? plainJsonIn(body)
-      : attempt(() => ofTable(JSON.parse(body), contents, maxSlots), 'This was not written by devalue.')
+      : ofTable(
+          attempt(() => JSON.parse(body), NOT_DEVALUE, SyntaxError),
+          contents,
+          maxSlots,
+        )
   const bytes = checkPlain(value, contents, { maxValues, maxBytes, maxSlots })
   return { value, bytes: Math.max(bytes, body.length) }
+}
+
+/** The most memory that a body takes when it is decoded. Long texts take far less than many small values. */
+function weightOf(body: string): number {
+  let marks = 0
+  for (const mark of ',:[{')
+    for (let at = body.indexOf(mark); at >= 0; at = body.indexOf(mark, at + 1)) marks++
+  return Math.min(2 * body.length + marks * MOST_PER_MARK, body.length * MOST_PER_CHARACTER)
 }
 
 function fill(collection: object, items: readonly unknown[]): void {
@@ -120,6 +140,7 @@ function ofTable(table: unknown, contents: CollectionContents, maxSlots: number)
     if (row[0] === SPARSE) throw bad('A list has holes.')
     if (typeof row[0] !== 'string') continue
     if (!TAGS.test(row[0])) throw bad('Send only plain data, Map, Set, Date, BigInt and typed arrays.')
+    if (row[0] === 'BigInt' && typeof row[1] === 'object') throw bad(NOT_DEVALUE)
     if (row[0] === 'BigInt' && (++bigInts > MAX_BIG || String(row[1]).length > MAX_BIG))
       throw new RequestRefused('TOO_LARGE', `Send at most ${MAX_BIG} BigInts, of at most ${MAX_BIG} digits.`)
   }
@@ -130,7 +151,8 @@ function ofTable(table: unknown, contents: CollectionContents, maxSlots: number)
   try {
     return unflatten(table as unknown[], undefined, { operations: { addValue: add, addEntry: add } })
   } catch (error) {
-    throw error instanceof RangeError ? tooDeep() : error // devalue recurses until the stack ends.
+    // devalue recurses until the stack ends. Its other refusals share no class.
+    throw error instanceof RangeError ? tooDeep() : bad(NOT_DEVALUE)
   }
 }
 
@@ -206,7 +228,12 @@ const readMessage = variants<ClientMessage, 'kind'>('kind', {
 export function decodeClientMessage(whole: string): { message: ClientMessage; body: string } {
   const [line = ''] = whole.split('\n', 1)
   if (line.length > MAX_LINE) throw tooLarge(MAX_LINE)
-  const message = attempt(() => readMessage(JSON.parse(line)), 'This is not a message of the protocol.')
+  const message = attempt(
+    () => readMessage(JSON.parse(line)),
+    'This is not a message of the protocol.',
+    SyntaxError,
+    WrongShape,
+  )
   if (message.kind === 'call') checkFloor(message)
   return { message, body: whole.slice(line.length + 1) }
 }
@@ -222,7 +249,11 @@ const readSession = object<CallSession>({ id: matching(SESSION_ID), n: count, fl
 export function decodeSession(header: string): CallSession {
   const [, id, n, floor] = /^([^,]*),(\d+),(\d+)$/.exec(header) ?? []
   const given = { id, n: Number(n), floor: Number(floor) }
-  const session = attempt(() => readSession(given), `Write ${SESSION_HEADER} as <session>,<n>,<floor>.`)
+  const session = attempt(
+    () => readSession(given),
+    `Write ${SESSION_HEADER} as <session>,<n>,<floor>.`,
+    WrongShape,
+  )
   checkFloor(session)
   return session
 }
@@ -232,7 +263,7 @@ function checkFloor({ n, floor }: Omit<CallSession, 'id'>): void {
 }
 
 const partsOf = (path: string): string[] =>
-  attempt(() => path.split('/').map(decodeURIComponent), 'The path is not percent-encoded.')
+  attempt(() => path.split('/').map(decodeURIComponent), 'The path is not percent-encoded.', URIError)
 
 /** `path`: what follows the gateway's own. */
 export function decodePath(path: string): { type: string; name: string; method: string } {

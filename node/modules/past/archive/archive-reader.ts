@@ -19,6 +19,7 @@ import { BadObject, ObjectOfOtherFormat, PartStore } from '../../../../checkpoin
 import { OF_A_RESTORE } from '../../../../checkpoint/archive/repetition.ts'
 import { pathOf, StoredLog } from '../../../../checkpoint/archive/stored-log.ts'
 import { type Timeline, Timelines } from '../../../../checkpoint/archive/timelines.ts'
+import { rethrowUnless, SYSTEM_ERROR } from '../../../../checkpoint/expected-errors.ts'
 import { OtherFormat } from '../../../../checkpoint/format.ts'
 import { GIVE_OLD_KEYS, whyKeysAreMissing } from '../../../../checkpoint/old-formats/0.4-encryption.ts'
 import { neededOldKeys } from '../../../../checkpoint/old-formats/0.4-registry.ts'
@@ -84,7 +85,8 @@ async function openSource(source: string | ArchiveAddress, key: Cipher | undefin
   try {
     return (await openOldBackup(place, key)) ?? { objects: await BackupFile.open(place), warnings: [] }
   } catch (error) {
-    throw adviceFor(error) === undefined ? new NoBackup(reasonOf(error)) : error
+    rethrowUnless(error, SYSTEM_ERROR)
+    throw new NoBackup(reasonOf(error))
   }
 }
 
@@ -95,6 +97,7 @@ export function checkedAddress(address: ArchiveAddress): string {
     if (isInBucket(url)) checkInstalled(S3_CLIENT, 'an archive in a bucket')
     return url
   } catch (cause) {
+    rethrowUnless(cause, RangeError, MeshError)
     throw new MeshError('BAD_INPUT', reasonOf(cause))
   }
 }

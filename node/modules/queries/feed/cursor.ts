@@ -5,9 +5,11 @@
 //   Its age plays no part, so a feed without changes never expires.
 
 import { hash } from 'node:crypto'
+import { NoValue } from '../../../../checkpoint/cbor-reader.ts'
+import { rethrowUnless } from '../../../../checkpoint/expected-errors.ts'
 import { decode, encode } from '../../../../checkpoint/records/codec.ts'
 import type { BlockPosition } from '../../../../checkpoint/records/records.ts'
-import { optional, text, tuple } from '../../../../checkpoint/shapes.ts'
+import { optional, text, tuple, WrongShape } from '../../../../checkpoint/shapes.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { cut, type JournalCut } from '../query-requests.ts'
@@ -110,7 +112,7 @@ const fields = tuple<[string, JournalCut, JournalCut, JournalCut?]>(text(), cut,
 /** Throws BAD_INPUT. */
 export function cursorOf(given: string): FeedCursor {
   try {
-    const [, encoded = '', ordinal, offset, name] = TEXT.exec(given) ?? []
+    const [, encoded = '', ordinal, offset, name] = TEXT.exec(text()(given)) ?? []
     const [era, known, [next, partial], first] = fields(decode(Buffer.from(encoded, 'base64url')))
     const reaches = partial.map(
       ([each, reach]) => [each, each === Number(ordinal) ? Number(offset) : reach] as const,
@@ -119,9 +121,11 @@ export function cursorOf(given: string): FeedCursor {
     if (name === undefined) return cursor
     const walked = Buffer.from(name, 'base64url').toString()
     // A cursor that has lost its end would skip no actor, but one with another text would.
-    if (!mayWalk(cursor) || textInWalk(encoded, walked) !== given) throw new Error('no position in a walk')
+    if (!mayWalk(cursor) || textInWalk(encoded, walked) !== given)
+      throw new RangeError('no position in a walk')
     return { ...cursor, walked }
-  } catch {
+  } catch (error) {
+    rethrowUnless(error, NoValue, WrongShape, RangeError)
     throw new MeshError(
       'BAD_INPUT',
       '"after" is not a cursor of the change feed. Pass one unchanged, or leave it out to get all states',
