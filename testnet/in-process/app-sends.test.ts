@@ -35,7 +35,7 @@ class Mailer extends Actor {
 async function stage(peers: number) {
   down.clear()
   keys.length = 0
-  const mesh = await createTestMesh({ peers, actors: { Mailer }, log: () => {} })
+  const mesh = await createTestMesh({ peers, actors: { Mailer }, patienceMs: 10, log: () => {} })
   onTestFinished(() => mesh.close())
   return { mesh, node: mesh.node, mailer: mesh.actor(Mailer, 'main') }
 }

@@ -56,7 +56,7 @@ class Order extends Actor {
 
 async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Mailer, Order }) {
   const lines: string[] = []
-  const mesh = await createTestMesh({ peers: 3, actors, log: (line) => lines.push(line) })
+  const mesh = await createTestMesh({ peers: 3, actors, patienceMs: 10, log: (line) => lines.push(line) })
   onTestFinished(() => mesh.close())
   outside.node = mesh.node
   const warnings = () =>

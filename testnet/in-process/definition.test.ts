@@ -30,7 +30,7 @@ const at = (hour: number): Job<'Reports', 'make'> => ({
 const release = (jobs: Record<string, Job<'Reports', 'make'>>) => defineMesh({ actors: { Reports }, jobs })
 
 async function start(options: Parameters<typeof createTestMesh>[0]) {
-  const mesh = await createTestMesh({ now: new Date('2030-01-01T12:00Z'), ...options })
+  const mesh = await createTestMesh({ now: new Date('2030-01-01T12:00Z'), patienceMs: 10, ...options })
   onTestFinished(() => mesh.close())
   return { mesh, reports: mesh.actor(Reports, 'nightly') }
 }

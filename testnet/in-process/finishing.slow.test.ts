@@ -65,7 +65,7 @@ function unlessDeclined(error: Error): void {
 }
 
 type Mesh = Awaited<ReturnType<typeof createTestMesh>>
-const options = { actors: { Account }, log() {} }
+const options = { actors: { Account }, patienceMs: 10, log() {} }
 const FINISHED = ['paid,undone', 'paid', 'paid']
 
 async function books(mesh: Mesh): Promise<string[]> {

@@ -85,7 +85,7 @@ const report = (error: unknown): void => void world.outcomes.push(error)
 const actors = { Lamp, Shop }
 
 async function stage(code: Code, options: Partial<TestMeshOptions> = {}) {
-  const mesh = await createTestMesh({ actors, peers: 1, log: () => {}, ...options })
+  const mesh = await createTestMesh({ actors, peers: 1, patienceMs: 10, log: () => {}, ...options })
   onTestFinished(() => mesh.close())
   Object.assign(world, { code, hold: async () => {}, outcomes: [] })
   const shop = mesh.actor(Shop, 'one')

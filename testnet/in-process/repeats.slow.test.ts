@@ -42,8 +42,8 @@ const options = { actors: { Account }, log() {} }
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 const transfer = ({ context }: Account) => context.actor(Account, 'ada').transfer()
 
-async function start() {
-  const mesh = await createTestMesh(options)
+async function start(more: { patienceMs?: number } = {}) {
+  const mesh = await createTestMesh({ ...options, ...more })
   onTestFinished(() => mesh.close())
   return mesh
 }
@@ -62,7 +62,7 @@ test('after a crash, the calls below a step keep their IDs', async () => {
 })
 
 test.each([{}, { timeoutMs: 29_900 }])('after a time limit, they keep them too: %o', async (limit) => {
-  const mesh = await start()
+  const mesh = await start({ patienceMs: 10 })
   work = transfer
   afterCredit = (signal) => new Promise((_, reject) => signal.addEventListener('abort', reject))
   await mesh.actor(Account, 'order').begin('step', limit)

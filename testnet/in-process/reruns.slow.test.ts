@@ -92,7 +92,7 @@ class Clerk extends Actor {
   }
 }
 
-const options = { actors: { Book, Clerk, Fragile }, log() {} }
+const options = { actors: { Book, Clerk, Fragile }, patienceMs: 10, log() {} }
 const TASKS = ['send', 'alarm', 'step']
 const KINDS = ['call', 'keyed call', ...TASKS]
 const decline = () => Promise.reject(new PublicError('DECLINED'))

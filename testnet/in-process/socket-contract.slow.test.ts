@@ -95,7 +95,7 @@ class Fields extends Actor {
 
 async function begin(type: ActorClass = Room) {
   scripts = {}
-  const mesh = await createTestMesh({ actors: { Room: type }, log: () => {} })
+  const mesh = await createTestMesh({ actors: { Room: type }, patienceMs: 10, log: () => {} })
   onTestFinished(() => mesh.close())
   const room = mesh.actor(type as typeof Room, 'x')
   const connect = async (user = 'ada', options: SocketOptions = {}, ref = room) => {

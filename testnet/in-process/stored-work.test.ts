@@ -77,7 +77,7 @@ async function stage(peers: TestMeshOptions['peers'] = 1, unit = 1, statics: obj
   const bank = { isOpen: false }
   const lines: string[] = []
   const actors = { Account: release(bank, unit, statics) }
-  const mesh = await createTestMesh({ peers, actors, log: (line) => void lines.push(line) })
+  const mesh = await createTestMesh({ peers, actors, patienceMs: 10, log: (line) => void lines.push(line) })
   onTestFinished(() => mesh.close())
   const call = (name: string, method: string, ...args: unknown[]) =>
     mesh.node.call('Account', name, method, args)

@@ -51,7 +51,7 @@ const WRITES = {
 
 /** Begins an older transaction, which aborts whichever transaction has locked `ada` when `abort` is called. */
 async function stage(peers: number) {
-  const mesh = await createTestMesh({ peers, actors: { Purse }, log: () => {} })
+  const mesh = await createTestMesh({ peers, actors: { Purse }, patienceMs: 10, log: () => {} })
   onTestFinished(() => mesh.close())
   const { node } = mesh
   for (const name of ['ada', 'fees', 'root', 'middle']) await node.actor(Purse, name).add(0)

@@ -488,7 +488,7 @@ describe('[no-half-call-commits]', () => {
 
 describe('limits', () => {
   test.each(['root', 'nested', 'app'])('slow code (%s) fails once, and frees its actors', async (where) => {
-    const mesh = await meshOf(3)
+    const mesh = await meshOf(3, { patienceMs: 10 })
     let runs = 0
     const slow = script(async (self) => {
       runs++

@@ -17,7 +17,7 @@ class Desk extends Actor {
 
 async function closedDesk() {
   opening = Promise.withResolvers()
-  const mesh = await createTestMesh({ actors: { Desk }, peers: [{}, { host: false, keep: false }] })
+  const mesh = await createTestMesh({ actors: { Desk }, peers: [{}, { host: false, keep: false }], patienceMs: 10, log: () => {} })
   onTestFinished(() => mesh.close())
   const desk = mesh.peer(1).actor(Desk, 'a')
   await desk.prepare()

@@ -43,7 +43,7 @@ export const [ADA = '', ...RUDE] = Array.from({ length: 200 }, (_, n) => `${n}`)
 
 export async function stage(sender: Sender) {
   service.isBroken = true
-  const mesh = await createTestMesh({ peers: 1, actors: { Inbox, Notifier }, log: () => {} })
+  const mesh = await createTestMesh({ peers: 1, actors: { Inbox, Notifier }, patienceMs: 10, log: () => {} })
   onTestFinished(() => mesh.close())
   /** Resolves with `stored`, or with the code of the refusal. */
   const send = async (name: string, method: Method, bytes: number): Promise<string> => {
