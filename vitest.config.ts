@@ -6,6 +6,9 @@
 //   x.real.test.ts     npm run test:ci      has its own process, for real peers, sockets, threads or mocks of modules
 //   x.night.test.ts    npm run test:night   the same, but takes too long for each change
 //   x.alone.test.ts    npm run test:night   the same, and needs the whole machine
+//
+// In files of the first two kinds, a test with `{ tags: 'night' }` runs in `npm run test:sweeps` instead. So do the further
+// cases of a `sweep` (test/sweep.ts). Only the scripts filter by tag, so `npx vitest run <file>` runs all tests of a file.
 
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
@@ -45,6 +48,7 @@ export default defineConfig({
     // `minimal` prints only failures, each with what its test has logged.
     reporters: ['minimal', new SummaryReporter()],
     pool: 'forks',
+    tags: [{ name: 'night', description: 'long sweeps, further seeds and rare corners' }],
     setupFiles: ['test/property-seed.ts'],
     // For the hundreds of programs and threads that tests start, too: most of a start is loading and compiling.
     env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },

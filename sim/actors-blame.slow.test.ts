@@ -10,6 +10,7 @@ import { index } from '../node/api/indexes.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { workOf } from '../node/kernel/activation/poison/poison-checks.ts'
 import { STEADY_MS } from '../node/kernel/activation/shared/health.ts'
+import { sweep } from '../test/sweep.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -239,7 +240,7 @@ test('[blame-only-running-work] [quarantine-is-a-pause]: an actor that ends its 
   expect(await at.mesh.await(waiting)).toMatchObject({ tokens: ['a1', 'a2'] })
 })
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
+sweep([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12], 3)(
   '[proven-start-skips-check]: a start that ends the host of a passivated actor is quarantined after three hosts, after %i calls',
   async (calls) => {
     const { at, ended } = await supervised(Drowsy)
@@ -310,7 +311,7 @@ test.each(LEDGER_KINDS)(
   },
 )
 
-test.each([
+sweep([
   ['a', 'post', ['x', 'Ledger', 'b']],
   ['b', 'arm', ['x', 100]],
 ])(
@@ -471,7 +472,7 @@ class Clinging extends Ledger {
   }
 }
 
-test.each([
+sweep([
   ['', Ledger],
   [', whatever holds them up', Clinging],
 ])('[blame-only-running-work]: the work of hosts that close gracefully is not blamed%s', async (_, type) => {

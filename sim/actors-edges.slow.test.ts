@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { ActorOptions } from '../node/api/actor-options.ts'
+import { sweep } from '../test/sweep.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -197,7 +198,7 @@ test('a long read holds up neither the move nor a neighbour', async () => {
   expect(at.owner('b')).not.toBe(before)
 })
 
-test.each([5, 50, 600])(
+sweep([5, 50, 600])(
   '[needed-calls-pass] a deployment interrupts no actors that call each other after %i ms',
   async (ms) => {
     const app = nameOf(0)

@@ -38,7 +38,9 @@ test('[read-only-committed]: an unacknowledged record is in no history, and its 
   expect(new Set(numbers(first!)).size).toBe(first!.records.length)
 })
 
-test('[exactly-once-in-state]: the host dies while it restores an earlier record: the restore takes effect once, or not at all', async () => {
+test('[exactly-once-in-state]: the host dies while it restores an earlier record: the restore takes effect once, or not at all', {
+  tags: 'night',
+}, async () => {
   let restored = 0
   for (let moment = 0; moment < 8; moment++) {
     const at = await meshOf(5, { seed: moment + 1 })

@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
+import { sweep } from '../test/sweep.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, noticeOf, watch } from './actor-stage.ts'
@@ -298,7 +299,7 @@ test('[copy-without-object]: an actor whose start fails keeps no journal of its 
   expect(at.entry('a')!.status.kind).toBe('running')
 })
 
-test.each([1, 2, 3])(
+sweep([1, 2, 3])(
   'seed %d: a new owner that had no actors writes to live replicas only, so its loss is survived at once',
   async (seed) => {
     const busy = nameOf(4)

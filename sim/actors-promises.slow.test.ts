@@ -6,6 +6,7 @@ import { isQuarantined } from '../mesh/registry/poison-checks.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { LiveActor } from '../node/kernel/activation/life/live-actor.ts'
 import { ActivationLog } from '../node/kernel/activation/log/activation-log.ts'
+import { sweep } from '../test/sweep.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { code, meshOf, noticeOf } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -97,7 +98,7 @@ test.each(['send', 'last send', 'send of the app', 'alarm'])(
   },
 )
 
-test.each(['send', 'last send', 'send of the app', 'alarm', 'step'])(
+sweep(['send', 'last send', 'send of the app', 'alarm', 'step'])(
   '[outage-uses-no-attempt]: a %s outlasts the outage of an actor that it calls',
   async (kind) => {
     const { at, app, mesh, world, promise, letters } = await stage()

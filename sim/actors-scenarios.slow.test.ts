@@ -545,7 +545,9 @@ test('a frozen caller is fenced: its running calls take effect at most once', as
   expect((await at.tokens(three, 'mine'))[0]).toBe('m1')
 })
 
-test('roll-opens-a-journal-during-recovery: acknowledged changes in the new journal are found', async () => {
+test('roll-opens-a-journal-during-recovery: acknowledged changes in the new journal are found', {
+  tags: 'night',
+}, async () => {
   for (let seed = 1; seed <= 6; seed++) {
     const at = await meshOf(5, { seed, settings: { journalMaxBlocks: 6 } })
     const [zero, one] = at.ids as [PeerId, PeerId]

@@ -28,6 +28,7 @@ import { ArchiveWarnings } from '../node/ops/observe/archive-warnings.ts'
 import { LastingWarnings, type Warning } from '../node/ops/observe/lasting-warnings.ts'
 import { Readiness } from '../node/ops/observe/readiness.ts'
 import { leave } from '../node/peer/leave.ts'
+import { sweep } from '../test/sweep.ts'
 import { EPOCH } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -324,7 +325,7 @@ test('with one busy host, each byte is uploaded once, with few requests, and wit
   expect(chunks.reduce((sum, [, { length }]) => sum + length, 0)).toBe(status().bytes)
 })
 
-test('a round takes as many requests with 24 busy hosts as with three', async () => {
+test('a round takes as many requests with 24 busy hosts as with three', { tags: 'night' }, async () => {
   const requestsWith = async (hosts: number): Promise<number> => {
     const mesh = await archivedMesh(hosts, { describe: (id) => ({ canKeep: id < 'peer-03' }) })
     const { at, objects } = mesh
@@ -750,7 +751,7 @@ test.each(['kill', 'freeze'] as const)(
   },
 )
 
-test.each(['kill', 'freeze'] as const)(
+sweep(['kill', 'freeze'] as const)(
   'another peer takes over from a lost archiver whose recovery waits (%s)',
   async (fault) => {
     const { at, open, now } = await archivedMesh(3, { types: [Ledger, cacheWith(1)] })
@@ -1151,7 +1152,7 @@ test('[only-a-successor-supersedes]: a marker and a lease from somebody without 
   expect((await restored(at, reader, undefined, 'a')).tokens).toEqual([['one', 'two']])
 })
 
-test.each([
+sweep([
   ['arrive after the lease is removed', 'late'],
   ['miss a lease that is listed', 'missing'],
   ['return half of a lease', 'cut'],
@@ -1311,7 +1312,9 @@ test('[steady-holder-lists-rarely]: an idle month takes under 180,000 requests, 
   expect((await objects.list('leases/')).length).toBeLessThanOrEqual(128)
 })
 
-test('[listings-avoid-markers]: a busy mesh and a refused copy pass only one for each expired timeline', async () => {
+test('[listings-avoid-markers]: a busy mesh and a refused copy pass only one for each expired timeline', {
+  tags: 'night',
+}, async () => {
   const objects = new VersionedObjects()
   const at = await meshOf(1, { archive: { objects, retentionMs: 60_000 } })
   await at.mesh.clock.run(10_000)

@@ -8,6 +8,7 @@ import { index } from '../node/api/indexes.ts'
 import { requestToEachHost, SilentPeer } from '../node/driver/mesh-handle.ts'
 import { packetOf } from '../node/net/attached/packets.ts'
 import { leave } from '../node/peer/leave.ts'
+import { sweep } from '../test/sweep.ts'
 import { EPOCH, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { runtimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
 
@@ -59,13 +60,16 @@ test.each(['a', 'abc'])(
   },
 )
 
-test.each([
-  { names: 'a', end: 'leaves', busyMs: 9500, nextHolderMs: 300, opensAfterMs: 0 },
-  { names: 'abc', end: 'crashes', busyMs: 9500, nextHolderMs: 300, opensAfterMs: 0 },
-  { names: 'abc', end: 'leaves', busyMs: 9500, nextHolderMs: 12_000, opensAfterMs: 0 },
-  { names: 'abc', end: 'crashes', busyMs: 9500, nextHolderMs: 12_000, opensAfterMs: 0 },
-  { names: 'a', end: 'crashes', busyMs: 0, nextHolderMs: 300, opensAfterMs: 20_000 },
-])('a survivor keeps its actors [survivor-gets-whole-time]: %o', async (story) => {
+sweep(
+  [
+    { names: 'a', end: 'leaves', busyMs: 9500, nextHolderMs: 300, opensAfterMs: 0 },
+    { names: 'abc', end: 'crashes', busyMs: 9500, nextHolderMs: 300, opensAfterMs: 0 },
+    { names: 'abc', end: 'leaves', busyMs: 9500, nextHolderMs: 12_000, opensAfterMs: 0 },
+    { names: 'abc', end: 'crashes', busyMs: 9500, nextHolderMs: 12_000, opensAfterMs: 0 },
+    { names: 'a', end: 'crashes', busyMs: 0, nextHolderMs: 300, opensAfterMs: 20_000 },
+  ],
+  2,
+)('a survivor keeps its actors [survivor-gets-whole-time]: %o', async (story) => {
   const { mesh, addAll, hosts } = await machines(story.names, 2)
   await addAll('a.1')
   const before = hosts()
@@ -355,7 +359,7 @@ test('the registry does not collect the purges of ended processes', async () => 
   expect(purged()).toEqual(['a', 'a.2'])
 })
 
-test.each([
+sweep([
   { kind: 'expel', peer: 'd' as PeerId, at: EPOCH },
   { kind: 'role', peer: 'd' as PeerId, role: 'call' },
 ] as const)('after "$kind", the processes of that machine run no actors either', async (command) => {

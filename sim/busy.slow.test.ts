@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
+import { sweep } from '../test/sweep.ts'
 import { ANSWERED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
@@ -53,7 +54,7 @@ async function recoveryMs(at: ActorMesh, id: PeerId, fault: () => unknown): Prom
   return at.mesh.clock.now - began
 }
 
-test.each([2, 3, 5])('each of %i peers is busy in turn, the head too, and keeps its actors', async (size) => {
+sweep([2, 3, 5], 2)('each of %i peers is busy in turn, the head too, and keeps its actors', async (size) => {
   const at = await populated(size)
   writes(at, at.ids)
   for (const id of at.ids) await block(at, [id], NEARLY_TOO_LONG_MS)
@@ -95,7 +96,9 @@ test('all peers are busy at once', async () => {
   await expectNoHarm(at)
 })
 
-test('the duties of a busy head and replica move on, and its own calls are answered when it wakes', async () => {
+test('the duties of a busy head and replica move on, and its own calls are answered when it wakes', {
+  tags: 'night',
+}, async () => {
   const at = await populated(5)
   const { head } = at
   const rest = at.others(head)

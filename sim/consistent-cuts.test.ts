@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest'
 import { replay } from '../checkpoint/records/replay.ts'
 import type { PeerId } from '../mesh/ids.ts'
+import { sweep } from '../test/sweep.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
 import { type SimBackup, takeBackup } from './backup.ts'
@@ -35,7 +36,7 @@ function hinder(at: ActorMesh, from: PeerId, to: PeerId, kind: string, delayMs: 
   }
 }
 
-test.each([61, 62, 63, 64])(
+sweep([61, 62, 63, 64])(
   '[present-has-answered-calls]: what is there has all that it came from, seed %i',
   async (seed) => {
     const at = await meshOf(5, { seed })
@@ -118,7 +119,7 @@ class Ledger2 extends Ledger {
 }
 Object.defineProperty(Ledger2, 'name', { value: 'Ledger' })
 
-test.each([71, 72, 73])(
+sweep([71, 72, 73])(
   '[watermark-is-final]: a call that goes on and an actor that moves leave nothing out, seed %i',
   async (seed) => {
     const at = await meshOf(5, { seed, types: [Ledger2, WideLedger] })
@@ -154,7 +155,7 @@ test('after simultaneous backups, a peer can leave as quickly as before, because
   }
 })
 
-test('a backup that waits for a silent peer delays nobody', async () => {
+test('a backup that waits for a silent peer delays nobody', { tags: 'night' }, async () => {
   const at = await meshOf(5)
   const [zero, one, , , four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a')

@@ -96,7 +96,7 @@ test('a journal with more live data than the limit is not rolled again and again
   expect(ordinals() - before).toBeLessThan(100 / 2)
 })
 
-test('an actor that could not be created keeps no journal of its host', async () => {
+test('an actor that could not be created keeps no journal of its host', { tags: 'night' }, async () => {
   const [mesh, runtimes] = await startMesh({ journalMaxBytes: 4000 })
   const names = ['x', 'y', 'z']
   for (const [i, name] of names.entries()) {
@@ -110,7 +110,9 @@ test('an actor that could not be created keeps no journal of its host', async ()
   for (const { driver } of mesh.peers.values()) expect(driver.registry!.journals.size).toBe(3)
 })
 
-test('the registry is compacted when it gets too large, and not again and again', async () => {
+test('the registry is compacted when it gets too large, and not again and again', {
+  tags: 'night',
+}, async () => {
   const registryMaxBytes = 20_000
   const on = await stage(46, 3, threeCopies, { journalMaxBlocks: 8, registryMaxBytes })
   const term = () => Math.max(...[...on.mesh.peers.values()].map(({ driver }) => driver.pointer!.term))

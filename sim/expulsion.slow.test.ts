@@ -3,6 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
+import { sweep } from '../test/sweep.ts'
 import { type Stage, stage } from './stage.ts'
 
 function expel(on: Stage, by: PeerId, peer: PeerId): void {
@@ -35,11 +36,14 @@ async function isWithout(on: Stage, peer: PeerId): Promise<void> {
 }
 
 describe.each([1, 2, 3])('[expulsion-is-final], seed %d', (seed) => {
-  test.each([
-    ['a replica of three', 3, false],
-    ['the head of three', 3, true],
-    ['the head of five', 5, true],
-  ])('%s is expelled, and tries to return', async (_who, size, isHead) => {
+  sweep(
+    [
+      ['a replica of three', 3, false],
+      ['the head of three', 3, true],
+      ['the head of five', 5, true],
+    ],
+    3,
+  )('%s is expelled, and tries to return', async (_who, size, isHead) => {
     const on = await stage(seed, size)
     const [peer, by] = isHead ? on.ids : on.ids.toReversed()
     const began = on.mesh.clock.now

@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { sweep } from '../test/sweep.ts'
 import { nameOf, SimMesh } from '../testnet/in-process/mesh.ts'
 
 const peers = (count: number): readonly PeerId[] => Array.from({ length: count }, (_, index) => nameOf(index))
@@ -121,7 +122,7 @@ test('[no-vote-is-held-while-preparing]: any peer may lose its disk while the ch
     }
 })
 
-test.each([
+sweep([
   ['three peers', 3, true, false],
   ['six peers behind one name', 6, true, false],
   ['five peers whose name lists nobody', 5, false, false],

@@ -3,6 +3,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { sweep } from '../test/sweep.ts'
 import { ANSWERED_MS, SERVED_AGAIN_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
@@ -259,7 +260,7 @@ test('every peer reaches two neighbours: actors answer all peers that reach a ma
   expect(waits.longestMs).toBeLessThan(ANSWERED_MS)
 })
 
-test.each(['head', 'other'] as const)(
+sweep(['head', 'other'] as const)(
   'most of what is sent to a peer (%s) is late by time-outs of TCP: it is treated as one that is cut off',
   async (who) => {
     const at = await populated()

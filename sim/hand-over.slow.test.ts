@@ -6,6 +6,7 @@ import { livingIn } from '../mesh/registry/shard-table.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { leave } from '../node/peer/leave.ts'
 import { sleep } from '../node/ports/timing.ts'
+import { sweep } from '../test/sweep.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'
@@ -199,7 +200,7 @@ test('[few-shards-at-a-time]: the last turn leaves slow calls the time to finish
   expect(runs).toBe(calls.length)
 })
 
-test.each([0, 800])(
+sweep([0, 800])(
   '[few-shards-at-a-time]: a crowded shard stops only when the one before it has moved, with a head that takes %i ms',
   async (headMs) => {
     const at = await stage({ settings: { shards: 2, journalMaxBytes: 256 * JOURNAL_BYTES } })
@@ -237,7 +238,7 @@ async function crowd(count: number) {
   return { at, names }
 }
 
-test.each([250, 1000])(
+sweep([250, 1000])(
   'a rolling deployment sends less than one journal, with %i awake actors',
   async (count) => {
     const { at, names } = await crowd(count)

@@ -6,6 +6,7 @@ import type { ActorOptions } from '../node/api/actor-options.ts'
 import { type InternalOptions, SESSION } from '../node/kernel/call/internal-options.ts'
 import { historyOfRef } from '../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../node/modules/past/backup/test-support/restore-one.ts'
+import { sweep } from '../test/sweep.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { around, cutPairs } from './cuts.ts'
@@ -129,7 +130,7 @@ describe('a keyed call with a nested call takes effect once, although its gatewa
   ]
   const kinds = { key: KEY, session: inSession(1) }
   const cases = points.flatMap((point) => (['key', 'session'] as const).map((kind) => [point, kind] as const))
-  test.each(cases)('%s, with a %s', async (point, kind) => {
+  sweep(cases, 6)('%s, with a %s', async (point, kind) => {
     const { at, other, host, target, gateway, hooks, begin, call, tokens } = await stage()
     let isTime = false
     const reach = (now: string): boolean => {

@@ -36,7 +36,7 @@ test('[store-knows-all-ancestors]: it makes a majority with a peer that has only
   on.end()
 })
 
-test('it was forgotten, and meets only peers that joined long after it went', async () => {
+test('it was forgotten, and meets only peers that joined long after it went', { tags: 'night' }, async () => {
   const on = await ActorMesh.of(3, { settings: { ...settings, maxCopies: 3 } })
   const [a, b, away] = on.ids as [PeerId, PeerId, PeerId]
   await on.place('x', away, 'before')

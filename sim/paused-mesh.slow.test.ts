@@ -5,6 +5,7 @@ import { peerId } from '../mesh/ids.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { PoolWorker } from '../node/index.ts'
+import { sweep } from '../test/sweep.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { type App, AppRun } from './app-run.ts'
 
@@ -221,13 +222,16 @@ test('a job runs in the pause if somebody asks for it', async () => {
   }).play()
 })
 
-test.each([
-  [1, 'nothing', undefined],
-  [1, 'calls', undefined],
-  [1, 'calls', 1],
-  [3, 'calls', undefined],
-  [3, 'stops', undefined],
-])(
+sweep(
+  [
+    [1, 'nothing', undefined],
+    [1, 'calls', undefined],
+    [1, 'calls', 1],
+    [3, 'calls', undefined],
+    [3, 'stops', undefined],
+  ],
+  3,
+)(
   '[pause-holds-stored-work]: a send and a half-done call end after the resume, on %i peers with %s and %s bytes',
   async (size, what, actorBytes) => {
     const whilePaused = async (run: Restore) => {

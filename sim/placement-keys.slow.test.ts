@@ -9,6 +9,7 @@ import { Residents } from '../node/kernel/host/residents.ts'
 import { CompactionWriter } from '../node/kernel/storage/compaction/compaction-writer.ts'
 import { pendingKeys } from '../node/ops/observe/key-warnings.ts'
 import { sleep } from '../node/ports/timing.ts'
+import { sweep } from '../test/sweep.ts'
 import { RuntimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
 import { takeBackup } from './backup.ts'
 import { MODES } from './modes.ts'
@@ -292,7 +293,7 @@ describe('a type that has actors', () => {
       expect(census).toEqual({ count: byShard.get(key)?.length ?? 0, tallies: expect.anything() })
   })
 
-  test.each([1, 2, 3])(
+  sweep([1, 2, 3])(
     '[paused-shards-leave-together] fails no call meanwhile, and holds none for long (seed %d)',
     async (seed) => {
       const { mesh, call, each, known, deploy, inForce } = await stage({ maxRetries: 0 }, {}, seed)
@@ -383,13 +384,13 @@ describe('a type that has actors', () => {
   })
 })
 
-test.each([2, 3, 5])(
+sweep([2, 3, 5])(
   'the transactions of seed %d are strictly serializable under changing keys',
   async (seed) => {
     expect((await MODES['keyed-transactions'](seed)).problems).toEqual([])
   },
 )
 
-test.each([1, 4, 7, 10])('the app of seed %d keeps its promises under changing keys', async (seed) => {
+sweep([1, 4, 7, 10])('the app of seed %d keeps its promises under changing keys', async (seed) => {
   expect((await MODES['keyed-apps'](seed)).problems).toEqual([])
 })

@@ -148,7 +148,9 @@ test('a pinned actor that is moved elsewhere returns to the head', async () => {
   expect(at.owner('a')).toBe(zero)
 })
 
-test('a new peer gets its share of actors under load: each call takes effect once, and then moves end', async () => {
+test('a new peer gets its share of actors under load: each call takes effect once, and then moves end', {
+  tags: 'night',
+}, async () => {
   const at = await meshOf(3)
   const [zero] = at.ids as [PeerId, PeerId, PeerId]
   const names = Array.from({ length: 24 }, (_, n) => `a${n}`)

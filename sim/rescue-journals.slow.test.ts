@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { Copied } from '../mesh/log-types.ts'
+import { sweep } from '../test/sweep.ts'
 import { ActorMesh, type ActorMeshOptions } from './actor-mesh.ts'
 
 /** After `fallBehind`, the peer `last` stores no more of the registry. `rescue` leaves only its disk. */
@@ -41,7 +42,7 @@ async function stage(options: ActorMeshOptions) {
   return { on, first, second, last, fallBehind, rescue, outcomes }
 }
 
-test.each([
+sweep([
   [1, 128, 10_000, 0],
   [2, 128, 4, 0],
   [3, 1, 10_000, 0],

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { logKey, type PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
+import { sweep } from '../test/sweep.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { around, cutPairs } from './cuts.ts'
@@ -99,7 +100,10 @@ function keepAwake(at: ActorMesh): void {
   at.mesh.clock.set(resendMs, () => keepAwake(at))
 }
 
-test.each(Object.keys(FAULTS).flatMap((fault) => [['head', fault] as const, ['host', fault] as const]))(
+sweep(
+  Object.keys(FAULTS).flatMap((fault) => [['head', fault] as const, ['host', fault] as const]),
+  2,
+)(
   '[only-routine-rests] a %s that is %s is recovered as soon as by peers that never sleep',
   async (role, fault) => {
     const recoveryMs = async (seed: number, isAwake: boolean): Promise<number> => {

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import type { RestoredActors } from '../node/api/restoring.ts'
 import type { Runtime } from '../node/runtime.ts'
+import { sweep } from '../test/sweep.ts'
 import { EPOCH, nameOf } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { AppRun, pick, STOPS } from './app-run.ts'
@@ -139,13 +140,16 @@ class Bank extends AppRun {
 
 const sum = (coins: readonly number[]): number => coins.reduce((a, b) => a + b)
 
-test.each([
-  [1, 1, 'disks'],
-  [2, 3, 'disks'],
-  [3, 3, 'disks'],
-  [4, 3, 'archive'],
-  [5, 1, 'archive'],
-])(
+sweep(
+  [
+    [1, 1, 'disks'],
+    [2, 3, 'disks'],
+    [3, 3, 'disks'],
+    [4, 3, 'archive'],
+    [5, 1, 'archive'],
+  ],
+  2,
+)(
   '[prepared-follows-primary], [sends-in-flight-arrive]: a bank has its sum at any time: seed %i, %i peers, from the %s',
   async (seed, peers, source) => {
     const bank = new Bank(seed, peers, source === 'archive')
@@ -199,7 +203,7 @@ test.each([false, true])(
   },
 )
 
-test('one hot actor, or a small type, costs a small part of the archive', async () => {
+test('one hot actor, or a small type, costs a small part of the archive', { tags: 'night' }, async () => {
   const bank = new Bank(1, 1, true, 1000)
   await bank.open()
   for (let n = 0; n < 600; n++) await bank.write('hot', randomBytes(48 * 1024).toString('base64'))

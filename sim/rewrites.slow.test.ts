@@ -101,7 +101,7 @@ test('[omitted-body-is-no-state]: the history lists rewrites without their state
   expect(await mesh.await(Promise.all(copies))).toContain('short')
 })
 
-test('[archive-needs-bodies]: an archive that was away gets every rewrite', async () => {
+test('[archive-needs-bodies]: an archive that was away gets every rewrite', { tags: 'night' }, async () => {
   const run = new Training(true)
   await run.train()
   const { mesh, runtime, times } = run

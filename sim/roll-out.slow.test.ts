@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { leave } from '../node/peer/leave.ts'
+import { sweep } from '../test/sweep.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
@@ -49,7 +50,7 @@ async function stop(at: ActorMesh, id: PeerId): Promise<void> {
   at.mesh.kill(id)
 }
 
-test.each([
+sweep([
   { peers: 3, terms: 2 },
   { peers: 4, terms: 4 }, // The spare takes a place in the registry.
   { peers: 5, terms: 2 },

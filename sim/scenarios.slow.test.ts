@@ -4,6 +4,7 @@
 import { describe, expect, test } from 'vitest'
 import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
+import { sweep } from '../test/sweep.ts'
 import { Stage, stage, threeCopies } from './stage.ts'
 
 /** For each kind of message, the process ends at the first, second, … up to this one. 10 in a thorough run. */
@@ -25,23 +26,22 @@ describe('a process ends at the n-th message of a kind, while the head is taken 
     ['done', ({ kind }) => kind === 'done'],
     ['fill', ({ kind }) => kind === 'fill'],
   ]
+  const places = Array.from({ length: EACH }, (_, index) => index + 1)
   for (const [name, is] of kinds)
     for (const who of ['sender', 'receiver'] as const)
-      test(`${name}: the ${who}`, { timeout: 600_000 }, async () => {
-        for (let n = 1; n <= EACH; n++) {
-          const on = await stage(n, 5)
-          let count = 0
-          on.mesh.kill(on.head, true)
-          on.seen.push((from, to, message) => {
-            if (!is(message) || ++count !== n) return
-            const id = who === 'sender' ? from : to
-            // The message itself may still leave, or be lost.
-            if (n % 2 === 0) on.mesh.kill(id, true)
-            else on.mesh.clock.set(0.1, () => on.mesh.kill(id, true))
-          })
-          await on.mesh.clock.run(6000)
-          await on.whole()
-        }
+      sweep(places)(`${name}: the ${who}, at message %i`, async (n) => {
+        const on = await stage(n, 5)
+        let count = 0
+        on.mesh.kill(on.head, true)
+        on.seen.push((from, to, message) => {
+          if (!is(message) || ++count !== n) return
+          const id = who === 'sender' ? from : to
+          // The message itself may still leave, or be lost.
+          if (n % 2 === 0) on.mesh.kill(id, true)
+          else on.mesh.clock.set(0.1, () => on.mesh.kill(id, true))
+        })
+        await on.mesh.clock.run(6000)
+        await on.whole()
       })
 })
 
@@ -341,7 +341,9 @@ test('head-without-replicas: a head without its majority acknowledges nothing, a
   await on.whole()
 })
 
-test('one-way-duel: two peers that hear each other in one direction cause no repeated changes of head', async () => {
+test('one-way-duel: two peers that hear each other in one direction cause no repeated changes of head', {
+  tags: 'night',
+}, async () => {
   const on = await stage(15, 5)
   const [low, second] = on.ids as [PeerId, PeerId]
   for (const [from, to] of [
@@ -360,6 +362,7 @@ test('one-way-duel: two peers that hear each other in one direction cause no rep
 })
 
 test('a peer with a lower ID that reaches the head but no majority causes no repeated changes of head', {
+  tags: 'night',
   timeout: 120_000,
 }, async () => {
   const on = await stage(16, 5)
@@ -402,7 +405,9 @@ test('retire-uncommitted-at-take-over: no replica drops a journal that the regis
   expect(on.invariants.leaks()).toEqual([])
 })
 
-test('unnecessary logs are removed: those of fenced boots, failed candidates and sealed journals', async () => {
+test('unnecessary logs are removed: those of fenced boots, failed candidates and sealed journals', {
+  tags: 'night',
+}, async () => {
   const on = await stage(18, 6)
   for (let round = 0; round < 12; round++) {
     const id = on.ids[round % on.ids.length]!

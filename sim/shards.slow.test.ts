@@ -11,6 +11,7 @@ import { BLOCKS } from '../node/kernel/storage/inventory/journal-requests.ts'
 import { JournalReader } from '../node/kernel/storage/read/journal-reader.ts'
 import { CopyProgress } from '../node/ops/observe/copy-progress.ts'
 import type { Runtime } from '../node/runtime.ts'
+import { sweep } from '../test/sweep.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, expireTombstones, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type Listed, WideLedger } from './ledger.ts'
@@ -642,7 +643,7 @@ test('[copy-window-fits-the-link]: a fast link carries many segments at once, fr
   expect(seen.sources.size).toBeGreaterThan(1)
 })
 
-test.each([150, 900])(
+sweep([150, 900])(
   '[copy-window-fits-the-link]: a link that needs %i ms for an answer carries hardly any twice',
   async (ms) => {
     const { seen, ended } = await replacement(ms)

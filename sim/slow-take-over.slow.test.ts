@@ -162,6 +162,7 @@ async function lossyPeerReturns(seed: number): Promise<{ terms: number; writes: 
 }
 
 test('a lossy peer returns: terms are rare, and journals keep their fast replicas', {
+  tags: 'night',
   timeout: 600_000, // each seed takes about five seconds of processor time
 }, async () => {
   const seeds = 12

@@ -113,7 +113,9 @@ test('[state-has-a-bound]: for tiny objects, typed arrays, checkpoints and trans
   expect(await call('other', 'size')).toBe(2)
 })
 
-test('[heavy-state-may-shrink]: states from larger hosts open, change and shrink, all at once', async () => {
+test('[heavy-state-may-shrink]: states from larger hosts open, change and shrink, all at once', {
+  tags: 'night',
+}, async () => {
   const { at, sizes, call } = await stage()
   const restartAll = async (size: number): Promise<void> => {
     for (const id of at.ids) {

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
 import { leave } from '../node/peer/leave.ts'
+import { sweep } from '../test/sweep.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { SIM_ISOLATION } from './sim-worker.ts'
@@ -137,15 +138,12 @@ test.each([
   expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 1)
 })
 
-test.each([1, 3])(
-  '[deeper-work-gets-a-worker]: nested controllers fill the pools of %d peers',
-  async (peers) => {
-    await start(peers)
-    const names = namesOf('c', 6 * peers)
-    expect(await finish(names.map((name) => call(name, 'control', [4])))).toEqual(names.map(() => 16))
-    expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 4)
-  },
-)
+sweep([1, 3])('[deeper-work-gets-a-worker]: nested controllers fill the pools of %d peers', async (peers) => {
+  await start(peers)
+  const names = namesOf('c', 6 * peers)
+  expect(await finish(names.map((name) => call(name, 'control', [4])))).toEqual(names.map(() => 16))
+  expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 4)
+})
 
 test('[deeper-work-gets-a-worker]: actors that were started as workers become controllers', async () => {
   await start()
@@ -173,7 +171,7 @@ test('[users-share-workers]: also while the workers of the other user come and g
   await finish([call('small', 'work', [0], { keyOwner: 'ada' })], 3000)
 })
 
-test.each([
+sweep([
   ['work', 'actors'],
   ['peek', 'actors'],
   ['peek', 'stand-ins'],

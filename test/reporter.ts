@@ -43,7 +43,7 @@ export class SummaryReporter implements Reporter {
     // With `-t`, only a part of each file runs, and all other tests count as skipped.
     if (this.#vitest.config.testNamePattern === undefined) {
       this.#recordTimes(modules)
-      for (const module of ours) printSkipped(module)
+      for (const module of ours) printSkipped(module, this.#vitest.config.tagsFilter)
     }
     for (const module of modules.filter(isForeign))
       print(`not counted: ${countOf(module, 'passed')} tests of others in ${module.relativeModuleId}`)
@@ -75,12 +75,13 @@ const countOf = (module: TestModule, state: 'passed' | 'skipped'): number =>
   [...module.children.allTests(state)].length
 
 /** A test that has all its tools, has run, and cannot tell ends with `skip('inconclusive: <why>')`. */
-function printSkipped(module: TestModule): void {
+function printSkipped(module: TestModule, tagsFilter: readonly string[] = []): void {
   const file = module.relativeModuleId
   let skipped = 0
   for (const test of module.children.allTests()) {
     const result = test.result()
-    if (result.state !== 'skipped') continue
+    const isFilteredOut = tagsFilter.includes(test.tags.includes('night') ? '!night' : 'night')
+    if (result.state !== 'skipped' || isFilteredOut) continue
     if (result.note?.startsWith('inconclusive: ')) print(`${result.note}, in ${file}`)
     else skipped++
   }

@@ -23,6 +23,9 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 /** Tests of node/ may import these too, so that they need no simulated mesh, clock or randomness of their own. */
 const SIMULATION = /^testnet\/(in-process\/|random\.ts$)/
 
+/** All tests may import this too. */
+const SWEEP = 'test/sweep.ts'
+
 /** The simulator may import this too, because it compares the present code with the last release. */
 const EARLIER_RELEASES = 'test/releases/installed.ts'
 
@@ -178,6 +181,7 @@ export function checkImportDirection(files: readonly SourceFile[]): Violation[] 
     if (!allowed) return []
     return targetsOf(file)
       .filter((target) => !(folderOf(path) === 'node' && isTest(path) && SIMULATION.test(target)))
+      .filter((target) => !(isTest(path) && target === SWEEP))
       .filter((target) => !(folderOf(path) === 'sim' && target === EARLIER_RELEASES))
       .filter((target) => !allowed.includes(folderOf(target)))
       .map((target) => ({ rule: 'import direction', path, detail: `imports ${target}` }))

@@ -74,7 +74,9 @@ test('a catalog of a day, and the page of an actor that is in every block, are r
   expect(await store.read(page!, (value) => (value as number[]).length)).toBe(1e6)
 })
 
-test('a process with a small heap survives many manifests that each fit, and a block with a huge header', async () => {
+test('a process with a small heap survives many manifests that each fit, and a block with a huge header', {
+  tags: 'night',
+}, async () => {
   const directory = await temporaryDirectory()
   const script = join(directory, 'read.mjs')
   const from = (file: string) => JSON.stringify(new URL(file, import.meta.url))

@@ -56,7 +56,7 @@ test('[key-expires-by-time]: a session that confirms nothing is refused, until i
 
 const LARGE = { result: new Uint8Array(2 ** 20 + 1) }
 
-test('[owner-gets-a-share]: fifty greedy owners leave room for 100,000 others', () => {
+test('[owner-gets-a-share]: fifty greedy owners leave room for 100,000 others', { tags: 'night' }, () => {
   const table = new KeyTable()
   for (let owner = 0, n = 0; owner < 50; owner++)
     while (table.hasRoom(line(`greedy${owner}.${++n}`), []))

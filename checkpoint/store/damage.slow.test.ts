@@ -14,6 +14,7 @@ import {
 } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import { sweep } from '../../test/sweep.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { HardStateJournal } from './hard-state-journal.ts'
 import { HypercoreLogs } from './hypercore-logs.ts'
@@ -111,28 +112,31 @@ describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
   const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS']
   const BLOCK_FILES = ['segments/\\w+\\.10\\.10\\.\\d+', 'segments/\\w+\\.12', 'segments/\\w+\\.1024']
   const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST', ...BLOCK_FILES]
-  it.each([...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])('%s', async (kind) => {
-    const { directory, store, proofs } = await busyStore()
-    if (end === 'a close') await store.close()
-    const original = await afterKill(directory)
-    await store.close()
-    for (const [name, damage] of Object.entries(DAMAGES)) {
-      const copy = await afterKill(original)
-      await damage(await fileOf(copy, kind))
-      const damaged = await open(copy)
-      expect(damaged.hardState.journalLowWaterMark, name).toBe(proofs.size)
-      if (kind.startsWith('hard-state') || kind === 'lengths')
-        expect(damaged.repairs, name).toEqual([expect.stringContaining(join(copy, kind))])
-      const repaired = await repair(damaged, proofs)
-      if (!WITH_BLOCKS.includes(kind)) expect(repaired, name).toEqual([])
-      await damaged.close()
-      const again = await open(copy)
-      expect(again.repairs, name).toEqual([])
-      for (const [log, all] of proofs) expect(await again.length(log), name).toBe(all.length)
-      await again.close()
-      expect((await readdir(copy)).filter((file) => file.startsWith('logs.'))).toEqual([])
-    }
-  })
+  const isForEachChange = (kind: string): boolean =>
+    end === 'a kill' && ['hard-state', 'lengths', 'write-ahead', '\\.log', BLOCK_FILES[0]].includes(kind)
+  for (const kind of [...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])
+    it(kind, { tags: isForEachChange(kind) ? [] : 'night' }, async () => {
+      const { directory, store, proofs } = await busyStore()
+      if (end === 'a close') await store.close()
+      const original = await afterKill(directory)
+      await store.close()
+      for (const [name, damage] of Object.entries(DAMAGES)) {
+        const copy = await afterKill(original)
+        await damage(await fileOf(copy, kind))
+        const damaged = await open(copy)
+        expect(damaged.hardState.journalLowWaterMark, name).toBe(proofs.size)
+        if (kind.startsWith('hard-state') || kind === 'lengths')
+          expect(damaged.repairs, name).toEqual([expect.stringContaining(join(copy, kind))])
+        const repaired = await repair(damaged, proofs)
+        if (!WITH_BLOCKS.includes(kind)) expect(repaired, name).toEqual([])
+        await damaged.close()
+        const again = await open(copy)
+        expect(again.repairs, name).toEqual([])
+        for (const [log, all] of proofs) expect(await again.length(log), name).toBe(all.length)
+        await again.close()
+        expect((await readdir(copy)).filter((file) => file.startsWith('logs.'))).toEqual([])
+      }
+    })
 })
 
 /** A store with one log of these blocks. */
@@ -399,7 +403,7 @@ describe('damage while the store is open', () => {
     await store.close()
   })
 
-  it.each(['sst', 'blob'])(
+  sweep(['sst', 'blob'])(
     '[salvage-keeps-length]: in a %s that stops a compaction costs no more than that',
     async (kind) => {
       const { directory, store, proofs, log } = await rotten(kind)

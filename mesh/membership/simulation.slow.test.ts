@@ -1,6 +1,7 @@
 // Many machines on a simulated network (test-support/network.ts): what must come out, over many seeds.
 
 import { expect, test } from 'vitest'
+import { sweep } from '../../test/sweep.ts'
 import { type Process, TestNetwork } from './test-support/network.ts'
 import type { Fact } from './types.ts'
 
@@ -53,12 +54,15 @@ test.each([2, 5, 20, 50])('%i peers that start together find each other within s
   expect(settle(network, 10_000, 'start')).toBeLessThan(8000)
 })
 
-test.each([
-  [2, 60, 3100],
-  [3, 60, 3000],
-  [5, 150, 3000],
-  [20, 60, 3000],
-])(
+sweep(
+  [
+    [2, 60, 3100],
+    [3, 60, 3000],
+    [5, 150, 3000],
+    [20, 60, 3000],
+  ],
+  3,
+)(
   '%i peers: a frozen one is dead for all within 3 s (99 of 100), and nobody else ever is',
   (size, runs, limit) => {
     const times: number[] = []
@@ -79,7 +83,7 @@ test.each([
   },
 )
 
-test.each([5, 50])('%i peers: a killed process is dead for all in a fraction of a second', (size) => {
+sweep([5, 50])('%i peers: a killed process is dead for all in a fraction of a second', (size) => {
   for (const seed of seeds(10)) {
     const network = TestNetwork.of({ seed, loss: 0.02 }, size)
     network.kill(any(network, network.running()))
@@ -203,7 +207,7 @@ test('with all gossip lost, probes alone carry a death to everybody', () => {
   settle(network, 10_000, 'no gossip')
 })
 
-test('messages per peer do not grow with the mesh', () => {
+test('messages per peer do not grow with the mesh', { tags: 'night' }, () => {
   const traffic = (process: Process) => process.sent + process.received
   const cost = (size: number, event: (network: TestNetwork) => void, seconds = 10): number => {
     const network = TestNetwork.of({ seed: size }, size)

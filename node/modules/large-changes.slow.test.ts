@@ -61,7 +61,10 @@ test('queries and backups do not wait for the checkpoint that a computation has 
   }
 }, 60_000)
 
-test('a call gets more than its 30 s while its large change waits for that of another actor', async () => {
+test('a call gets more than its 30 s while its large change waits for that of another actor', {
+  tags: 'night',
+  timeout: 60_000,
+}, async () => {
   const { mesh, host, runtime, delayAppends, transfers } = await stage({ partBytes: 8192 })
   const other = runtime.ref(Model, 'other')
   await mesh.await(other.fill(1))
@@ -75,4 +78,4 @@ test('a call gets more than its 30 s while its large change waits for that of an
   expect(transfers()).toMatchObject([{ actor: 'Model/m' }])
   delayAppends(0)
   await mesh.await(Promise.all([first, second]))
-}, 60_000)
+})

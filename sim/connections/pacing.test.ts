@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { Actor, type ActorClass, type CloseReason, type Connection } from '../../node/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { meshOf } from '../actor-stage.ts'
 
 /** What the hooks have seen, also in runs that threw. */
@@ -82,7 +83,7 @@ async function begin({ everyMs = 50, pacesMessages = true, isRelaxed = false } =
   return { at, host, holder, socket, connect, play, events: () => at.call<string[]>(holder, 'x', 'events') }
 }
 
-test.each([
+sweep([
   ['another peer', 0],
   ['a distant peer', 30],
   ['the host', 0],

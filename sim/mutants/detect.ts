@@ -18,6 +18,8 @@ export type Seen =
   | {
       readonly kind: 'violation'
       readonly witness: Witness
+      /** The tags of the test that has failed (vitest.config.ts). */
+      readonly tags?: readonly string[]
       readonly by: string
       readonly after: string
       readonly what: string
@@ -112,9 +114,9 @@ export async function runTests(sandbox: Sandbox, { file, title = '' }: Detector)
   )
   const failed = tests.find(({ failure }) => failure !== undefined)
   if (failed?.failure !== undefined) {
-    const { title: by, failure: what } = failed
+    const { title: by, failure: what, tags } = failed
     if (FELL_OVER.test(what) || FAILED_DISK.test(what)) return { kind: 'crash', by, what }
-    return { kind: 'violation', witness: { file, title: by }, by, after: counted(tests.length), what }
+    return { kind: 'violation', witness: { file, title: by }, tags, by, after: counted(tests.length), what }
   }
   if (errors.length > 0 || tests.length === 0)
     return { kind: 'crash', by: title || file, what: errors.join('\n') || 'no such test ran' }

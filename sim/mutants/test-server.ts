@@ -15,7 +15,7 @@ export interface TestRequest {
 
 export interface TestReply {
   /** The tests that ran. `failure` has the errors of a failed one. */
-  readonly tests: readonly { file: string; title: string; failure?: string }[]
+  readonly tests: readonly { file: string; title: string; tags: readonly string[]; failure?: string }[]
   /** Errors outside of any test. */
   readonly errors: readonly string[]
 }
@@ -41,7 +41,7 @@ async function run({ files, pattern, bail }: TestRequest): Promise<TestReply> {
     [...children.allTests('passed'), ...children.allTests('failed')].map((test) => {
       const { state, errors } = test.result()
       const failure = state === 'failed' && { failure: errors.map(textOf).join('\n') }
-      return { file: relative('.', moduleId), title: test.name, ...failure }
+      return { file: relative('.', moduleId), title: test.name, tags: test.tags, ...failure }
     }),
   )
   const errors = [...testModules.flatMap((module) => module.errors()), ...(unhandledErrors as Error[])]

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../../mesh/ids.ts'
+import { sweep } from '../../test/sweep.ts'
 import { meshOf } from '../actor-stage.ts'
 import { runSlowLinks, type SlowProfile, TRANSFERS } from './run.ts'
 
@@ -19,7 +20,7 @@ const MODEM: SlowProfile = {
 const problemsOf = async (profile: Partial<SlowProfile>): Promise<readonly string[]> =>
   (await runSlowLinks(1, {}, { ...MODEM, ...profile })).problems
 
-test.each(TRANSFERS)('a transfer is not taken for a failure: %s', async (transfer) => {
+sweep(TRANSFERS, 3)('a transfer is not taken for a failure: %s', async (transfer) => {
   expect(await problemsOf({ transfers: [transfer] })).toEqual([])
 })
 
@@ -29,7 +30,9 @@ test('[transfer-renews-lease] an argument and a result may take longer than the 
   ).toEqual([])
 })
 
-test('a call may wait longer than the default time limit for a new owner that is reading', async () => {
+test('a call may wait longer than the default time limit for a new owner that is reading', {
+  tags: 'night',
+}, async () => {
   expect(await problemsOf({ transfers: ['new owner'], bytesPerSecond: 125_000, bytes: 5e6 })).toEqual([])
 })
 

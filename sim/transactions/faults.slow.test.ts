@@ -12,6 +12,7 @@ import type { CallFrame, Reply } from '../../node/kernel/messages/frames.ts'
 import { step } from '../../node/kernel/messages/transaction-frames.ts'
 import { STEP } from '../../node/kernel/type/reserved.ts'
 import { sleep } from '../../node/ports/timing.ts'
+import { sweep } from '../../test/sweep.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { code, watch } from '../actor-stage.ts'
 
@@ -363,7 +364,7 @@ describe('writers on one host', () => {
 
   const faults = ['crash a', 'fence a', 'move a', 'move b', 'kill a', 'kill b', 'roll a']
   const cases = faults.flatMap((fault) => ['vote', 'write'].map((moment) => [fault, moment]))
-  test.each(cases)(
+  sweep(cases, 6)(
     'take effect once after "%s" during the %s, also if the primary has no change',
     async (what, moment) => {
       const at = await together()

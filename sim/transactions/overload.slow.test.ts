@@ -72,7 +72,9 @@ test('a transaction whose calls take twice its limit together commits each time'
   expect(commits).toBeGreaterThanOrEqual(5)
 })
 
-test('with far more transactions than three actors can serve, the actors go on committing, and the rest time out', async () => {
+test('with far more transactions than three actors can serve, the actors go on committing, and the rest time out', {
+  tags: 'night',
+}, async () => {
   const rotated = (client: number) => [0, 1, 2].map((step) => `purse ${(client + step) % 3}`)
   const { commits, errors } = await commitsOf(
     Array.from({ length: 120 }, (_, client) => rotated(client)),

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest'
+import { sweep } from '../../test/sweep.ts'
 import { anomalies, type ObservedTransaction } from '../../testnet/check/serializability.ts'
 import { runTransactions } from './run.ts'
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
+sweep([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12], 4)(
   'the transactions of seed %d are strictly serializable',
   async (seed) => {
     expect((await runTransactions(seed)).problems).toEqual([])
@@ -11,13 +12,16 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
 
 test.each([75, 378])(
   'in seed %d, an innocent guest whose start is quarantined keeps its seat in a page',
+  { tags: 'night' },
   async (seed) => {
     const { problems } = await runTransactions(seed)
     expect(problems).toEqual([])
   },
 )
 
-test('in seed 444, a live query over a quarantined read can be begun again after the pause', async () => {
+test('in seed 444, a live query over a quarantined read can be begun again after the pause', {
+  tags: 'night',
+}, async () => {
   expect((await runTransactions(444, {}, false)).problems).toEqual([])
 })
 

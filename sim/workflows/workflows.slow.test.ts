@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
+import { sweep } from '../../test/sweep.ts'
 import { runWorkflows } from './run.ts'
 
-test.each([1, 2, 3, 4, 5, 6, 10, 40, 230, 874])(
+sweep([1, 2, 3, 4, 5, 6, 10, 40, 230, 874], 4)(
   'the generated workflows of seed %d do what the model says',
   async (seed) => {
     expect((await runWorkflows(seed)).problems).toEqual([])

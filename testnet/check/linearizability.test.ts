@@ -111,7 +111,7 @@ function drawn(random: () => number): ListOperation[] {
   })
 }
 
-test('agrees with a search through all orders, on 20,000 small histories', () => {
+test('agrees with a search through all orders, on 20,000 small histories', { tags: 'night' }, () => {
   const random = seededRandom(1)
   const verdicts = { yes: 0, no: 0 }
   for (let round = 0; round < 20_000; round++) {

@@ -122,7 +122,7 @@ test('one that fails for good is a dead letter of the app, and keeps its idempot
   expect(keys).toEqual(Array(4).fill(keys[0]))
 })
 
-test('one for which the dead letters have no room waits in its outbox', async () => {
+test('one for which the dead letters have no room waits in its outbox', { tags: 'night' }, async () => {
   const { mesh, node, mailer } = await stage(1)
   const large = 'x'.repeat(6 * 1024 * 1024)
   const ids = async () => (await node.admin.deadLetters.list()).map(({ id }) => id)
@@ -154,7 +154,9 @@ test('[stuck-target-leaves-room]: the sends to an actor that hangs are refused i
   expect(await neighbour.mailed()).toEqual(['ada'])
 })
 
-test('an actor that hangs does not make others keep the results of the calls that sends have caused', async () => {
+test('an actor that hangs does not make others keep the results of the calls that sends have caused', {
+  tags: 'night',
+}, async () => {
   const { mesh, mailer } = await stage(1)
   down.add('slow')
   await mailer.send.mail('slow')

@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
+import { sweep } from '../../test/sweep.ts'
 import { everyCrash } from './index.ts'
 
 const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
@@ -59,7 +60,9 @@ class Auditor extends Actor {
 
 const actors = { Account, Clerk }
 
-test('[write-awaits-unrecorded]: a rerun does not make a refused write after the creation', async () => {
+test('[write-awaits-unrecorded]: a rerun does not make a refused write after the creation', {
+  tags: 'night',
+}, async () => {
   await everyCrash({ actors }, async (mesh) => {
     expect(await mesh.actor(Clerk, 'one').work()).toEqual(['NOT_FOUND', 100])
   })
@@ -73,7 +76,7 @@ test('[write-awaits-unrecorded]: a read of a caller without the class does not s
   })
 })
 
-test.for(['deposit', 'depositAtomically', 'depositAndTell'] as const)(
+sweep(['deposit', 'depositAtomically', 'depositAndTell'] as const)(
   '[earlier-answers-go-first]: writes that have thrown or changed nothing stay before %s',
   async (method) => {
     await everyCrash({ actors }, async (mesh) => {

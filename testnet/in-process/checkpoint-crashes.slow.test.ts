@@ -62,7 +62,10 @@ const training = (only: (crash: Crash) => boolean, type = Trainer) =>
 
 const isPlain = (crash: Crash): boolean => /^(before|after) \d+$/.test(crash)
 
-test('each call and send around the checkpoints has its effect once, whatever crashes', async () => {
+test('each call and send around the checkpoints has its effect once, whatever crashes', {
+  tags: 'night',
+  timeout: 120_000,
+}, async () => {
   const crashes = (await training(() => true)).join('\n')
   for (const n of [1, 2, 3]) {
     const checkpoint = `record \\d+ \\(checkpoint ${n} of train\\)`
@@ -74,7 +77,7 @@ test('each call and send around the checkpoints has its effect once, whatever cr
       expect(crashes).toMatch(new RegExp(`${fault} ${checkpoint}`))
   }
   for (const method of ['push', 'note']) expect(crashes).toContain(`(${method}), with all actors on one peer`)
-}, 120_000)
+})
 
 test('so it has in a class with isolation', async () => {
   expect((await training(isPlain, Isolated)).join()).toContain('checkpoint 3 of train')

@@ -7,6 +7,7 @@ import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { historyOfRef } from '../../node/kernel/test-support/refs.ts'
 import { restoreOne } from '../../node/modules/past/backup/test-support/restore-one.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, type TestMeshOptions } from './index.ts'
 
 let gate: Promise<void> | undefined
@@ -54,7 +55,7 @@ test('a crash in the middle of a method: it runs again elsewhere with its call I
   expect(await counter.add(0)).toBe(1)
 })
 
-test.each([1, 2, 4])(
+sweep([1, 2, 4], 2)(
   'every peer of %i crashes and returns, one by one and all at once: states and alarms stay',
   async (peers) => {
     await using mesh = await createTestMesh({ actors, peers })

@@ -252,7 +252,10 @@ test('a leave stores the sends of the app, and one that fails afterwards is kept
   expect(await mesh.peer(0).admin.deadLetters.list()).toMatchObject([{ args: ['late'] }])
 })
 
-test('a letter for which there is no room waits with its sender', async () => {
+test('a letter for which there is no room waits with its sender', {
+  tags: 'night',
+  timeout: 60_000,
+}, async () => {
   class Refuser extends Mailer {
     static override readonly options = { retry: { attempts: 1 } }
   }
@@ -268,7 +271,7 @@ test('a letter for which there is no room waits with its sender', async () => {
   expect((await node.admin.deadLetters.list()).map(({ id, args: [to] }) => [id, (to as string)[0]])).toEqual([
     [2, 'b'],
   ])
-}, 60_000)
+})
 
 test('[alarm-retry-is-new-call]: an alarm that fails for good is a dead letter, which can be retried until its actor is deleted', async () => {
   const { mesh, node, order, sent } = await stage()

@@ -135,7 +135,9 @@ test('a job that waits for its retry holds up no other job of its actor', async 
   expect(reports).toEqual([10])
 })
 
-test('[one-run-at-a-time]: the times that pass during a slow run make one run, also if peers are lost', async () => {
+test('[one-run-at-a-time]: the times that pass during a slow run make one run, also if peers are lost', {
+  tags: 'night',
+}, async () => {
   const slow = Promise.withResolvers<void>()
   const { mesh, polls, status, pass, minuteOf } = await withChores(() => slow.promise)
   for (const peer of mesh.peers) {

@@ -6,6 +6,7 @@ import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { EraseOutcome } from '../../node/api/admin.ts'
 import type { TransactionWork } from '../../node/api/transactions.ts'
 import type { Workflow } from '../../node/api/workflow-types.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh } from './index.ts'
 import { isOnDisks } from './mesh.ts'
 import type { PeerNode } from './peer-node.ts'
@@ -210,7 +211,7 @@ test('a deletion removes the letters for its actor, but not those that failed to
   expect((await node.admin.deadLetters.list()).flatMap(({ args }) => args)).toEqual(['first'])
 })
 
-test.each(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'crashes', 'its type'])(
+sweep(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'crashes', 'its type'])(
   '[letters-go-with-actor], [limit-name-stays-here]: only stubs are left of an actor that is deleted: %s',
   async (how) => {
     const { mesh, node, ada, isInLogs } = await stage()
@@ -242,21 +243,18 @@ test.each(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'cra
   },
 )
 
-test.each([0, 5000])(
-  'a state is read without the records of other actors, after %i ms of rest',
-  async (ms) => {
-    const { mesh, ada, peerOf } = await stage()
-    await ada.move(ADDRESS)
-    await mesh.advance(ms)
-    for (let n = 0; n < 100; n++) await mesh.actor(Customer, `${n}`).move('Baker Street')
-    for (const peer of mesh.peers) {
-      await mesh.peer(peer).admin.actors.state(Customer, 'ada') // makes the inventory
-      const read = vi.spyOn(peerOf(peer).store, 'read')
-      expect(await mesh.peer(peer).admin.actors.state(Customer, 'ada')).toMatchObject({
-        state: { address: ADDRESS },
-        notes: [],
-      })
-      expect(read.mock.calls.reduce((sum, [, from, to]) => sum + to - from, 0)).toBeLessThan(10)
-    }
-  },
-)
+sweep([0, 5000])('a state is read without the records of other actors, after %i ms of rest', async (ms) => {
+  const { mesh, ada, peerOf } = await stage()
+  await ada.move(ADDRESS)
+  await mesh.advance(ms)
+  for (let n = 0; n < 100; n++) await mesh.actor(Customer, `${n}`).move('Baker Street')
+  for (const peer of mesh.peers) {
+    await mesh.peer(peer).admin.actors.state(Customer, 'ada') // makes the inventory
+    const read = vi.spyOn(peerOf(peer).store, 'read')
+    expect(await mesh.peer(peer).admin.actors.state(Customer, 'ada')).toMatchObject({
+      state: { address: ADDRESS },
+      notes: [],
+    })
+    expect(read.mock.calls.reduce((sum, [, from, to]) => sum + to - from, 0)).toBeLessThan(10)
+  }
+})

@@ -161,7 +161,7 @@ test('a plain test of a trial: it is billed', async () => {
   await expect(billing).resolves.toBeDefined()
 })
 
-test('a plain test of a transfer in a step: the money moves once', async () => {
+test('a plain test of a transfer in a step: the money moves once', { tags: 'night' }, async () => {
   const paying = everyCrash({ actors: { Account, Order } }, async (mesh) => {
     await mesh.actor(Order, 'o').pay()
     expect(await balances(mesh)).toEqual([70, 130])

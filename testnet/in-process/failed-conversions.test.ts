@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorClass, type Indexes, index, type MeshError, unique } from '../../node/index.ts'
 import { createGateway } from '../../node/web/http/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh } from './index.ts'
 
 type State = { email: string }
@@ -129,12 +130,15 @@ test('a feed says that it has left out a state, also if that is its only one', a
 const CHANGED = { indexes: { email: unique((s: State) => lower(s.email), { version: 1 }) } }
 const NOT_UNIQUE = { indexes: { email: index((s: State) => ({ key: s.email })) } }
 
-test.each([
-  ['the same index', 1, {}, {}],
-  ['the same index', 3, {}, {}],
-  ['a changed index', 3, {}, CHANGED],
-  ['an index that turns unique', 3, NOT_UNIQUE, {}],
-])(
+sweep(
+  [
+    ['the same index', 1, {}, {}],
+    ['the same index', 3, {}, {}],
+    ['a changed index', 3, {}, CHANGED],
+    ['an index that turns unique', 3, NOT_UNIQUE, {}],
+  ],
+  2,
+)(
   '[conversion-claims-values]: a migration doubles no value of %s, on %d peers',
   async (_, peers, first, next) => {
     const { call, deploy, emails } = await stage(
@@ -158,7 +162,7 @@ test.each([
   },
 )
 
-test.each([3, 300])(
+sweep([3, 300])(
   '[conversion-claims-values]: nor a value of the last second, if a host crashes %d ms into the calls',
   async (ms) => {
     const { mesh, call, emails } = await stage(3, {})

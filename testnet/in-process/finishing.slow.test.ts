@@ -4,6 +4,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { Step, Workflow } from '../../node/api/workflow-types.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, everyCrash } from './index.ts'
 
 /** Runs in each account, after it has paid the next one. */
@@ -138,7 +139,7 @@ test('it is finished after a termination and a deployment, without a call that w
   expect(await books(mesh)).toEqual(['paid', 'paid', 'paid'])
 })
 
-test('the next attempt gets the error of a call that has ended without it', async () => {
+test('the next attempt gets the error of a call that has ended without it', { tags: 'night' }, async () => {
   halfway = (name) => name === 'ada' && Promise.reject(new Error('declined'))
   await everyCrash(options, async (mesh) => {
     await mesh.actor(Account, 'ada').begin(5)
@@ -170,7 +171,7 @@ test.each([
   expect(await mesh.node.admin.deadLetters.list()).toEqual([])
 })
 
-test('the repeat of a call with a key withdraws its letter', async () => {
+test('the repeat of a call with a key withdraws its letter', { tags: 'night' }, async () => {
   halfway = (name) => name === 'ada' && Promise.reject(new Error('declined'))
   await everyCrash(options, async (mesh) => {
     await mesh.actor(Account, 'ada').begin(5, true)
@@ -179,7 +180,7 @@ test('the repeat of a call with a key withdraws its letter', async () => {
   })
 })
 
-test.each(['send', 'alarm'])(
+sweep(['send', 'alarm'])(
   'the letter of work that was quarantined finds its calls again: %s',
   async (kind) => {
     const { mesh, convict } = await hangingIn('ada', 6, false, kind)
@@ -190,7 +191,7 @@ test.each(['send', 'alarm'])(
   },
 )
 
-test('it finds them also after later calls of its actor', async () => {
+test('it finds them also after later calls of its actor', { tags: 'night' }, async () => {
   const { mesh, convict } = await hangingIn('ada', 6, false, 'send')
   await convict()
   await mesh.advance('2 minutes')
@@ -200,7 +201,7 @@ test('it finds them also after later calls of its actor', async () => {
   expect(await books(mesh)).toEqual(['paid,paid', 'paid,paid', 'paid,paid'])
 })
 
-test.each([false, true])(
+sweep([false, true])(
   'so does the retry of a workflow whose step was interrupted: after later calls %s',
   async (hasLaterCalls) => {
     const { mesh } = await hangingIn('step', 2, false, 'workflow')

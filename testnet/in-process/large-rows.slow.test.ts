@@ -63,7 +63,9 @@ test('[write-has-few-bytes], [entries-in-pieces]: rows come, change and go one l
   expect(left.filter(([, value]) => value.length > 1000)).toEqual([])
 })
 
-test('[full-answer-makes-nothing]: an owner that expects small rows makes few large ones in vain', async () => {
+test('[full-answer-makes-nothing]: an owner that expects small rows makes few large ones in vain', {
+  tags: 'night',
+}, async () => {
   const { writeAll, words, of } = await stage()
   await writeAll(500, '', 1)
   await words.count()

@@ -27,7 +27,9 @@ test('a list has the actors of one type and prefix in order, and its last page s
   expect(await node.admin.actors.list({ type: 'Unknown' })).toEqual({ actors: [], next: undefined })
 })
 
-test("the mesh's own actors are not counted, and are listed only by their type", async () => {
+test("the mesh's own actors are not counted, and are listed only by their type", {
+  tags: 'night',
+}, async () => {
   const mesh = await createTestMesh({ actors: { Room, room: RoomKey } }) // Its own types sort between these.
   onTestFinished(() => mesh[Symbol.asyncDispose]())
   const { node } = mesh

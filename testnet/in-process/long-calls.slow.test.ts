@@ -284,7 +284,9 @@ describe('[time-out-is-final]', () => {
   })
 })
 
-test('while a call computes, other actors still forget the results that its caller has', async () => {
+test('while a call computes, other actors still forget the results that its caller has', {
+  tags: 'night',
+}, async () => {
   const mesh = await start()
   const call = open(mesh.actor(Threaded, 'worker').work('long'))
   await mesh.advance('10 seconds')

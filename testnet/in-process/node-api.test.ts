@@ -93,7 +93,9 @@ test('options for a single actor are refused, with the way to get them', async (
   ).rejects.toThrow('make a subclass')
 })
 
-test('[options-follow-class] new options reach an actor that is in a call during every restart', async () => {
+test('[options-follow-class] new options reach an actor that is in a call during every restart', {
+  tags: 'night',
+}, async () => {
   class Slow extends Counter {
     async slowly(): Promise<number> {
       await sleep(60)

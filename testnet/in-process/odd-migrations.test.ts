@@ -2,6 +2,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Actor, type ActorClass, index, unique } from '../../node/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, type TestMesh, type TestMeshOptions } from './index.ts'
 
 async function stage(Account: ActorClass, peers: TestMeshOptions['peers'] = 1) {
@@ -146,7 +147,7 @@ describe.each(['migrate', 'downgrade'])('a %s', (deadly) => {
     return (await mesh.node.admin.actors.migrate('Account')).unfit
   }
 
-  test.each([1, 80])('that ends its host costs one actor, with %i on each side', async (others) => {
+  sweep([1, 80])('that ends its host costs one actor, with %i on each side', async (others) => {
     expect(await convert(Number.POSITIVE_INFINITY, others)).toMatchObject([
       { actor: 'Account/odd', why: expect.stringContaining('quarantined') },
     ])

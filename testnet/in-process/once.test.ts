@@ -188,7 +188,9 @@ test('[once-answer-is-durable]: the first run and a rerun get equal results and 
   expect(runs[1]![4]).toMatchObject({ code: 'DECLINED', message: 'no 1' })
 })
 
-test('equal names in a loop, parallel branches and a race agree with their calls at every crash', async () => {
+test('equal names in a loop, parallel branches and a race agree with their calls at every crash', {
+  tags: 'night',
+}, async () => {
   let drawn = 0
   world.hold = async () => {}
   world.code = async ({ context, lamp }) => {

@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Actor, unique, type Workflow } from '../../node/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
 
 /** What the ledger's next runs do first. */
@@ -125,7 +126,7 @@ async function start(): Promise<TestMesh> {
 const linesOf = (mesh: TestMesh, name = 'main') => mesh.actor(Ledger, name).lines()
 
 describe('[open-write-is-stored]', () => {
-  test.each(['atOnce', 'underWay', 'andEnds', 'inAlarm', 'inStep'] as const)(
+  sweep(['atOnce', 'underWay', 'andEnds', 'inAlarm', 'inStep'] as const)(
     '%s: the writes take effect once and in order, at every crash',
     async (method) => {
       before = []

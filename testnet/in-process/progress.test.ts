@@ -223,7 +223,9 @@ test('a restart ends a send at its next checkpoint, and its dead letter goes on 
   await expectDone(6)
 })
 
-test('[call-moves-at-checkpoint]: a deployment neither waits for the call, nor repeats a step', async () => {
+test('[call-moves-at-checkpoint]: a deployment neither waits for the call, nor repeats a step', {
+  tags: 'night',
+}, async () => {
   const { mesh, job, ran, expectDone } = await stage(3)
   let isDeployed = false
   let slowStep: Promise<void> | undefined

@@ -131,7 +131,9 @@ describe('[calls-stay-in-their-version]', () => {
     expect(await call('charged')).toBe(0)
   })
 
-  test('[void-trail-is-dropped] refused work of an old peer goes on in the new release', async () => {
+  test('[void-trail-is-dropped] refused work of an old peer goes on in the new release', {
+    tags: 'night',
+  }, async () => {
     const tillFor = (price: number) =>
       class extends Actor {
         static readonly options = { labels: { shop: 'yes' } }

@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorContext } from '../../node/api/actor.ts'
 import { PublicError } from '../../node/api/errors.ts'
 import type { StepOptions, Workflow } from '../../node/api/workflow-types.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, everyCrash } from './index.ts'
 
 let work: (context: ActorContext, run: number) => Promise<unknown>
@@ -181,7 +182,7 @@ describe.each(KINDS)('the rerun of a %s', (by) => {
   })
 })
 
-test.each<[string, typeof work]>([
+sweep<[string, typeof work]>([
   ['another item', ({ actor }, run) => actor(Book, 'shop').add(run === 1 ? 'a' : 'b', 30)],
   ['a later time', ({ actor }) => actor(Book, 'shop').add('a', new Date())],
   ['a random value two calls down', ({ actor }) => actor(Book, 'between').forward('shop', 'a', randomUUID())],
@@ -412,14 +413,14 @@ describe('a time limit', () => {
     expect(late).toBe(0)
   })
 
-  test.each(TASKS)('[interrupted-call-keeps-number]: of a call in a %s doubles nothing', async (by) => {
+  sweep(TASKS)('[interrupted-call-keeps-number]: of a call in a %s doubles nothing', async (by) => {
     afterAdd = never
     const { end } = await start(by, payLate)
     expect(await end()).toMatchObject({ shop: 'paid', errors: [] })
     expect(runs).toBeGreaterThan(1)
   })
 
-  test('of a call that never answers in time ends in a dead letter', async () => {
+  test('of a call that never answers in time ends in a dead letter', { tags: 'night' }, async () => {
     const { mesh } = await start(
       'step',
       async ({ actor }) => {
@@ -434,7 +435,7 @@ describe('a time limit', () => {
     ])
   })
 
-  test.each(TASKS)('of a call doubles nothing if that %s then frees a lock', async (by) => {
+  sweep(TASKS)('of a call doubles nothing if that %s then frees a lock', async (by) => {
     afterAdd = never
     const { end } = await start(by, locked(payLate))
     expect(await end()).toEqual({ ...ONCE, errors: [by === 'step' ? 'ACTOR_ERROR' : 'AMBIGUOUS_RERUN'] })

@@ -155,7 +155,9 @@ const inZones = (zones: string): TestMeshOptions => ({
   peers: [...zones].map((zone) => ({ labels: { zone } })),
 })
 
-test('[no-zone-has-majority]: it is a risk while a zone is away, and after its return any zone can be lost', async () => {
+test('[no-zone-has-majority]: it is a risk while a zone is away, and after its return any zone can be lost', {
+  tags: 'night',
+}, async () => {
   const mesh = await start(inZones('abcabc'))
   const addToAll = () =>
     Promise.all([...'stuvwxyz'].map((name) => mesh.node.call('Counter', name, 'add', [])))

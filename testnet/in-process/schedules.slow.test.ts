@@ -37,7 +37,10 @@ async function stage(plan: Plan, now = '2031-03-15T12:00:00Z') {
 const inBerlin = (at: number): string =>
   new Date(at).toLocaleString('sv', { timeZone: 'Europe/Berlin' }).slice(5, 16)
 
-test('a nightly job runs 30 times in 30 nights, through daily deployments, a failover and a change to summer time', async () => {
+test('a nightly job runs 30 times in 30 nights, through daily deployments, a failover and a change to summer time', {
+  tags: 'night',
+  timeout: 120_000,
+}, async () => {
   const nightly: Plan = (schedule) => schedule.cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, 'run')
   const { mesh, job } = await stage(nightly)
   await job.look()
@@ -56,7 +59,7 @@ test('a nightly job runs 30 times in 30 nights, through daily deployments, a fai
     nights.map((night) => `${night} ${night === '03-30' ? '03:00' : '02:30'}`),
   )
   expect(alarms).toMatchObject([{ cron: '30 2 * * *', timeZone: 'Europe/Berlin', everyMs: undefined }])
-}, 120_000)
+})
 
 test('a time that the end of summer time repeats runs once', async () => {
   const { mesh, job } = await stage(

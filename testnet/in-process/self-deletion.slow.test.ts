@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { Actor, type Workflow } from '../../node/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, everyCrash } from './index.ts'
 
 class Shop extends Actor {
@@ -128,7 +129,7 @@ test('a method that throws or only reads deletes nothing', async () => {
   expect(await cart.add('tea')).toBe(2)
 })
 
-test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
+sweep(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
   'wherever its host crashes, %s deletes the actor and delivers its send once',
   async (how) => {
     await everyCrash(options, async (mesh) => {

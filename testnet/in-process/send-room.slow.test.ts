@@ -4,7 +4,9 @@ import { expect, test } from 'vitest'
 import { hasRoom } from '../../node/kernel/task-queue/send-room.ts'
 import { ADA, checkBesideFailures, Inbox, MIB, Notifier, stage } from './test-support/inboxes.ts'
 
-test('[waiting-letter-counts], [letters-wait-apart]: targets that throw hold up no other sends or letters of the app', async () => {
+test('[waiting-letter-counts], [letters-wait-apart]: targets that throw hold up no other sends or letters of the app', {
+  tags: 'night',
+}, async () => {
   await checkBesideFailures('the app')
 })
 
@@ -51,7 +53,9 @@ test('[waiting-letters-go-with-actor]: letters that wait at their sender do not 
   expect([(await letters('eve')).length, (await letters('bob')).length]).toEqual([0, 1])
 })
 
-test('[waiting-letters-go-with-actor]: the letter of a send that has come after the deletion stays', async () => {
+test('[waiting-letters-go-with-actor]: the letter of a send that has come after the deletion stays', {
+  tags: 'night',
+}, async () => {
   const { mesh, send, letters } = await stage('an actor')
   for (const name of ['eve', 'bob']) await send(name, 'take', 0)
   await mesh.node.deleteActor(Inbox, 'bob')

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Actor, type ActorRef } from '../../node/api/actor.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh } from './index.ts'
 
 const HOUR = 3600_000
@@ -295,7 +296,7 @@ test('a watch continues after a long time', async () => {
   expect(seen).toEqual(['put', 'delete'])
 })
 
-test.each(['sends', 'calls', 'alarms'])(
+sweep(['sends', 'calls', 'alarms'])(
   '[advance-terminates]: the last work of advance may wait for more than a second in all: %s',
   async (kind) => {
     const log: string[] = []

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { Actor, type Transaction, type Workflow } from '../../node/index.ts'
 import { createGateway, defineGateway } from '../../node/web/http/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { everyCrash, type TestMesh } from './index.ts'
 
 class Account extends Actor {
@@ -51,7 +52,7 @@ const ofApp = async (tx: Transaction) => {
   return tx.actor(Account, 'ada').add(-30)
 }
 
-test.each([
+sweep([
   ['a method', (mesh: TestMesh) => mesh.actor(Account, 'ada').transfer('shop')],
   ['a function', (mesh: TestMesh) => mesh.node.transaction(ofApp)],
 ])('%s takes effect once, and wholly or not at all if its caller is lost', async (_, transfer) => {
@@ -88,7 +89,7 @@ test('random names and values are harmless, and a lost call is not half done', a
   expect(crashes.join()).not.toContain('rerun')
 })
 
-test('below a step, it takes effect once', async () => {
+test('below a step, it takes effect once', { tags: 'night' }, async () => {
   await everyCrash(options, async (mesh) => {
     await mesh.actor(Order, 'o').pay()
     expect(await balances(mesh)).toBe(AFTER)

@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorClass, type MeshError, unique } from '../../node/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh } from './index.ts'
 
 type State = { email: string; name: string }
@@ -35,7 +36,7 @@ async function stage(peers: number, first = release({})) {
   return { mesh, open, deploy }
 }
 
-test.each([1, 3])(
+sweep([3, 1])(
   '[unknown-key-may-be-any]: a changed index keeps the value of an unfit state, on %d peers',
   async (peers) => {
     const { mesh, open, deploy } = await stage(peers)

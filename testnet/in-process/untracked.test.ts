@@ -76,7 +76,9 @@ test('a read through the node alone leaves the rerun free', async () => {
   expect(await interrupted(mesh, () => mesh.node.hasActor(Ledger, 'a'), false)).toBe(false)
 })
 
-test('each function of the node that is not tracked forbids the rerun, a write even before it begins', async () => {
+test('each function of the node that is not tracked forbids the rerun, a write even before it begins', {
+  tags: 'night',
+}, async () => {
   const mesh = await stage()
   const ofKv = Object.keys(mesh.kv).map((name) => `kv.${name}`)
   const paths = [...OPERATION_NAMES, ...ofKv, 'on'].filter((path) => USES.get(`node.${path}`) !== 'tracked')

@@ -46,7 +46,9 @@ class Sleeper extends Actor<{ isAway: boolean }> {
   }
 }
 
-test('[due-time-from-tasks]: work that falls asleep while its peer leaves is done all the same', async () => {
+test('[due-time-from-tasks]: work that falls asleep while its peer leaves is done all the same', {
+  tags: 'night',
+}, async () => {
   const mesh = await meshOf({ Sleeper })
   const ways = [
     'slow step',

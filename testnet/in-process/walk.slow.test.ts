@@ -6,6 +6,7 @@ import type { Change } from '../../node/api/indexes.ts'
 import { PastLogs } from '../../node/modules/past/index.ts'
 import { BootRequests, NameLists } from '../../node/modules/queries/index.ts'
 import { sleep } from '../../node/ports/timing.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 import { RuntimeMesh, runtimeMesh } from './test-support/runtime-mesh.ts'
 
@@ -107,7 +108,7 @@ test('a consumer that resumes after every few changes gets each actor once, and 
   expect(requests().filter((kind) => kind === 'shardNames')).toHaveLength(3)
 })
 
-test('a walk has large states among small ones, in order', async () => {
+test('a walk has large states among small ones, in order', { tags: 'night' }, async () => {
   const mesh = await stage()
   const large = new Map([
     [NAMES[5]!, 5_000_000],
@@ -224,7 +225,7 @@ describe('a type with more names than a page', () => {
     expect(names).toEqual(NAMES)
   })
 
-  test.each([true, false])(
+  sweep([true, false])(
     '[list-misses-no-name]: outlasts the segments of its roster. Retained logs: %s',
     async (isRetained) => {
       const { mesh, runtime, writeAll, coolDown, pass } = await stagePages()

@@ -76,7 +76,7 @@ const asking =
   }
 
 describe('[race-ends-losers]', () => {
-  test('at every crash, a wait that has lost takes nothing', async () => {
+  test('at every crash, a wait that has lost takes nothing', { tags: 'night' }, async () => {
     await everyCrash({ actors: { Desk } }, async (mesh) => {
       const { desk, after } = await begin(asking(real), mesh)
       await after('90m')

@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type Step, snapshot, type Workflow } from '../../node/index.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
 
 const initial = () => ({
@@ -137,7 +138,7 @@ test('an update that throws changes nothing, and ends its attempt', async () => 
   expect(await end()).toMatchObject({ count: 1, open: [expect.stringContaining('TypeError')] })
 })
 
-test.each<[string, Code]>([
+sweep<[string, Code]>([
   [
     'branches that each read, change and store a row',
     (flow, page) =>

@@ -133,7 +133,9 @@ describe('at every crash', () => {
     })
   })
 
-  test('[interrupted-step-keeps-number]: calls with the key of a step take effect once in all its attempts, and those that threw run again', async () => {
+  test('[interrupted-step-keeps-number]: calls with the key of a step take effect once in all its attempts, and those that threw run again', {
+    tags: 'night',
+  }, async () => {
     await everyCrash({ actors: { Job } }, async (mesh) => {
       await started(mesh, (flow, { context }) =>
         flow.step('call', async ({ key }) => {

@@ -47,7 +47,9 @@ async function stage(pendingBytes = 256 * MIB) {
   return { mesh, reader: runtime.ref(Reader, 'one'), count }
 }
 
-test('[full-trail-refuses-writes]: a write or a payment fails without any crash, and the advice works', async () => {
+test('[full-trail-refuses-writes]: a write or a payment fails without any crash, and the advice works', {
+  tags: 'night',
+}, async () => {
   const { mesh, reader, count } = await stage()
   for (const then of ['write', 'once', 'key'] as const)
     await expect(mesh.await(reader.work(3, then))).rejects.toMatchObject({

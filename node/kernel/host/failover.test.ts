@@ -180,7 +180,7 @@ describe('failover', () => {
     }
   })
 
-  test('nested calls are executed once when their caller is executed again', async () => {
+  test('nested calls are executed once when their caller is executed again', { tags: 'night' }, async () => {
     for (let seed = 1; seed < 25; seed++) {
       const mesh = await peers('abcde', seed)
       const { runtime } = mesh.node('a')

@@ -54,6 +54,9 @@ const failure = (work: Promise<unknown>): Promise<unknown> =>
   )
 
 describe.each(Object.keys(ODD))('%s', (what) => {
+  // An enormous value takes seconds to make, and the tests with a mesh make several.
+  const tags = what.includes('enormous') ? 'night' : []
+
   test('becomes an error of limited size that every peer can read', () => {
     const error = toFrame(ODD[what]!())
     const answer = { kind: 'answer', token: 'x', answer: { kind: 'error', error } }
@@ -62,7 +65,7 @@ describe.each(Object.keys(ODD))('%s', (what) => {
     expect(fromFrame(error, noRef)).toBeInstanceOf(ActorError)
   })
 
-  test('ends the call that threw it, and does not block later calls', async () => {
+  test('ends the call that threw it, and does not block later calls', { tags }, async () => {
     const mesh = await peers()
     const odd = mesh.node('a').runtime.ref(Odd, 'x')
     await mesh.await(odd.add())
@@ -74,7 +77,7 @@ describe.each(Object.keys(ODD))('%s', (what) => {
     expect(mesh.clock.now - began).toBeLessThan(1000)
   })
 
-  test('is the reason of a failed start, and the next start is attempted', async () => {
+  test('is the reason of a failed start, and the next start is attempted', { tags }, async () => {
     const mesh = await peers()
     failing = 2
     const { runtime } = mesh.node('a')

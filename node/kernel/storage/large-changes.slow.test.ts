@@ -5,6 +5,7 @@ import { crc32 } from 'node:zlib'
 import { expect, onTestFinished, test } from 'vitest'
 import { readHeader } from '../../../checkpoint/records/records.ts'
 import { peerId } from '../../../mesh/ids.ts'
+import { sweep } from '../../../test/sweep.ts'
 import { Bottleneck } from '../../../testnet/in-process/slow-stream.ts'
 import { type KernelMesh, kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
@@ -114,7 +115,7 @@ test('[bounded-bytes-ahead]: an actor in the same journal is answered during a l
   await mesh.await(changed)
 })
 
-test.each([3 * MB, 12 * MB, 20 * MB])(
+sweep([3 * MB, 12 * MB, 20 * MB])(
   '[rewrite-is-a-snapshot], [large-record-gets-room]: each checkpoint of %i bytes is written once, and old ones go',
   async (bytes) => {
     const { mesh, model } = await stage(Model, bytes)
@@ -132,7 +133,10 @@ test.each([3 * MB, 12 * MB, 20 * MB])(
   180_000,
 )
 
-test('old checkpoints go as fast as a relaxed computation makes new ones', async () => {
+test('old checkpoints go as fast as a relaxed computation makes new ones', {
+  tags: 'night',
+  timeout: 180_000,
+}, async () => {
   const { mesh, model } = await stage(RelaxedModel, 12 * MB)
   // Compaction may rest for a second. With shorter round trips, several checkpoints fit into that rest.
   mesh.latencyMs = 70
@@ -145,7 +149,7 @@ test('old checkpoints go as fast as a relaxed computation makes new ones', async
   })
   await mesh.await(trained)
   expect(most).toBeLessThanOrEqual(3)
-}, 180_000)
+})
 
 test('a large change of a part of the state writes only that part, and only repeated rewrites are tagged', async () => {
   const { mesh, host, model } = await stage(Model, 6 * MB, 3)
@@ -229,16 +233,19 @@ test("a caller's durability: 'synced' makes a relaxed method wait for each check
   await mesh.await(trained)
 })
 
-test('a call gets more than its 30 s while the replicas acknowledge parts of its change', async () => {
+test('a call gets more than its 30 s while the replicas acknowledge parts of its change', {
+  tags: 'night',
+  timeout: 180_000,
+}, async () => {
   const { mesh, host, model } = await stage(Model, 10 * MB)
   const uplink = new Bottleneck(250_000)
   for (const peer of mesh.nodes.keys()) if (peer !== host) mesh.network.slow(peerId(host), peer, uplink)
   const since = mesh.clock.now
   await mesh.await(model.change(['fill', 0, 7]), 600_000)
   expect(mesh.clock.now - since).toBeGreaterThan(35_000)
-}, 180_000)
+})
 
-test.each([1, 2, 3, 4, 5, 6])(
+sweep([1, 2, 3, 4, 5, 6])(
   '[lent-bytes-stay]: large and small changes overlap through rolls, moves and crashes, and the records equal the state (seed %i)',
   async (seed) => {
     const { mesh, key, caller, model } = await stage(Model, 2.4 * MB, 2 + (seed % 2), seed)

@@ -1,6 +1,7 @@
 // Sends and alarms that only wait, on hosts with room for a few actors.
 
 import { expect, test } from 'vitest'
+import { sweep } from '../../../test/sweep.ts'
 import { kernelMesh } from '../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 
@@ -53,7 +54,7 @@ async function stage(peers = 'a') {
   return { mesh, runtime, clock, seen, door, ticket, inTurn, inbox: runtime.ref(Inbox, 'main') }
 }
 
-test.each(['slow', 'broken', 'failing'])(
+sweep(['slow', 'broken', 'failing'])(
   '[probes-are-paced]: the senders to a %s target sleep, and their sends arrive once and in order',
   async (trouble) => {
     const { mesh, runtime, seen, door, ticket, inTurn, inbox } = await stage('abc')

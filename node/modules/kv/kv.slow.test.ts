@@ -107,7 +107,9 @@ test('limits are the largest that fit: a key of 512 bytes, a value of a megabyte
   expect((await mesh.await(kvAt(mesh, 'a').get(key)))?.value).toEqual(value)
 })
 
-test('a full shard refuses larger values, and accepts changes that make it smaller', async () => {
+test('a full shard refuses larger values, and accepts changes that make it smaller', {
+  tags: 'night',
+}, async () => {
   const mesh = await peers('a')
   const kv = kvAt(mesh, 'a')
   const shard = shardOf('0')

@@ -244,7 +244,7 @@ describe('a submitted job', () => {
     expect(Object.keys(await collect(job.results()))).toEqual(['4', '5', '6', '7', '8', '9'])
   })
 
-  test('says that it waits for a reader, without holding up submit', async () => {
+  test('says that it waits for a reader, without holding up submit', { tags: 'night' }, async () => {
     const mesh = await start({ actors: { Doubler } })
     const source = counting()
     const job = await pool(mesh.node, Doubler, 2).submit('a', source.inputs)
@@ -442,7 +442,9 @@ describe('faults', () => {
     await everyCrash({ actors: { Doubler }, only: (crash) => /^after \d+$/.test(crash) }, mapsOnce)
   })
 
-  test('[stored-input-stays-with-worker] changes, writes and sends count once through a crash before each record', async () => {
+  test('[stored-input-stays-with-worker] changes, writes and sends count once through a crash before each record', {
+    tags: 'night',
+  }, async () => {
     await everyCrash(
       { actors: { Recorder, Tally }, only: (crash) => /^before \d+$/.test(crash) },
       recordsOnce,
@@ -481,7 +483,9 @@ describe('faults', () => {
     expect(seen.size).toBe(10)
   })
 
-  test('a raised version waits for migrateWork, which converts the inputs and the earlier results', async () => {
+  test('a raised version waits for migrateWork, which converts the inputs and the earlier results', {
+    tags: 'night',
+  }, async () => {
     class InCents extends Doubler {
       static readonly version = 1
       static migrate(state: object): object {

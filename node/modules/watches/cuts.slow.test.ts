@@ -144,7 +144,9 @@ test('[busy-query-reads-cut]: each kind of input shows new values under steady t
   }
 })
 
-test('[busy-query-reads-cut]: actors that are created and deleted after the cut are read as they were', async () => {
+test('[busy-query-reads-cut]: actors that are created and deleted after the cut are read as they were', {
+  tags: 'night',
+}, async () => {
   const { mesh, runtime, views, see, keepBusy } = await stage()
   await mesh.await(runtime.ref(Baton, '0').take(0))
   const values = await see(views.watch.batons())
@@ -178,7 +180,9 @@ test('[cut-is-final]: a cut waits for a decision that moves rows, and that no in
   await mesh.await(Promise.all([added, taking]))
 })
 
-test('[missing-image-shows]: values stay whole and go on while their inputs move and fail over', async () => {
+test('[missing-image-shows]: values stay whole and go on while their inputs move and fail over', {
+  tags: 'night',
+}, async () => {
   const { mesh, views, see, keepBusy, transfer } = await stage()
   const values = await see(views.watch.mixed())
   const busy = keepBusy(3000, transfer)

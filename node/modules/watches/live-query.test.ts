@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { sweep } from '../../../test/sweep.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, index, type Watch, type WatchState } from '../../index.ts'
 import { CALL_SERVICE } from '../../kernel/messages/frames.ts'
@@ -260,7 +261,9 @@ test('[committed-always-rises]: a transaction that undoes another during a confi
   expect(await mesh.await(runtime.ref(Books, 'x').pair())).toEqual([1, 1])
 })
 
-test('a busy input does not starve a query, which ends on the whole of the last transaction', async () => {
+test('a busy input does not starve a query, which ends on the whole of the last transaction', {
+  tags: 'night',
+}, async () => {
   const { mesh, purse, books, run } = await stage()
   const seen = see(books.watch.both())
   await run(1000)
@@ -320,7 +323,7 @@ test('a query that hangs is not live, and holds up neither other queries, nor th
   expect([mesh.hostOf('Books/x'), hanging.values, signals[0]?.aborted]).toEqual(['a', [1, 3], true])
 })
 
-test.each([1, 2, 3, 4, 5, 6])(
+sweep([1, 2, 3, 4, 5, 6])(
   '[values-never-go-back]: through crashes in the middle of transactions, each value is whole (seed %i)',
   async (seed) => {
     const { mesh, purse, books, run } = await stage(seed)

@@ -2,6 +2,7 @@
 
 import { beforeEach, describe, expect, test, vi } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { sweep } from '../../../test/sweep.ts'
 import {
   type NodeInit,
   type RuntimeMesh,
@@ -259,7 +260,7 @@ describe('what is shown', () => {
     expect(late.values).toEqual([3])
   })
 
-  test.each([1, 2, 3])(
+  sweep([1, 2, 3])(
     '[values-never-go-back]: lost, doubled and late frames do no harm (seed %i)',
     async (seed) => {
       const { mesh, at, near, far, host, run } = await stage(Room, {}, seed)

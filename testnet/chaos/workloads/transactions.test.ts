@@ -81,7 +81,7 @@ test.each<[string, string, Recorded[], Lists]>([
   expect(broken([...history, ...ends(lists)])).toContain(promise)
 })
 
-test('one stale read is found among 20,000 operations in a row', () => {
+test('one stale read is found among 20,000 operations in a row', { tags: 'night' }, () => {
   const items = Array.from({ length: 20_000 }, (_, n) => `item-${n}`)
   const history = [
     ...items.map((item, n) => append(item, 'a', 2 * n)),

@@ -1,8 +1,9 @@
 // Random calls from several peers while hosts crash, return, are cut off, fenced and rolled, and actors move. A plain
 // model checks the result: an answered call has its effect once, and a failed one once or never.
 
-import { describe, expect, test } from 'vitest'
+import { describe, expect } from 'vitest'
 import type { ActorKey } from '../../../../mesh/ids.ts'
+import { sweep } from '../../../../test/sweep.ts'
 import { kernelMesh } from '../../../../testnet/in-process/test-support/kernel-mesh.ts'
 import { seededRandom } from '../../../../testnet/random.ts'
 import { Actor } from '../../../api/actor.ts'
@@ -153,10 +154,11 @@ async function run(seed: number): Promise<void> {
 describe('exactly once', () => {
   const seeds = Number(process.env['SEEDS'] ?? 40)
   const first = Number(process.env['SEED'] ?? 1)
-  test(`[no-acknowledged-call-is-lost], [exactly-once-in-state], [atomic-calls]: random calls under random trouble, ${seeds} seeds`, async () => {
-    for (let seed = first; seed < first + seeds; seed++)
-      await run(seed).catch((e: Error) => {
-        throw new Error(`seed ${seed}: ${e.message}`, { cause: e })
-      })
-  })
+  sweep(
+    Array.from({ length: seeds }, (_, n) => first + n),
+    8,
+  )(
+    '[no-acknowledged-call-is-lost], [exactly-once-in-state], [atomic-calls]: random calls under random trouble, seed %i',
+    run,
+  )
 })

@@ -128,7 +128,9 @@ describe('a host that is behind', () => {
     expect(await kinds([...first, ...times(800, () => call('b', 'm', 'wait', 10))])).toEqual(['answered'])
   })
 
-  test('[short-queue-under-overload]: lasting overload is refused, no call times out, and the queue is gone soon afterwards', async () => {
+  test('[short-queue-under-overload]: lasting overload is refused, no call times out, and the queue is gone soon afterwards', {
+    tags: 'night',
+  }, async () => {
     await start()
     await kinds([call('b', 'm', 'wait', 0)])
     const calls: Promise<string>[] = []

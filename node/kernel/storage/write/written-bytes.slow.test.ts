@@ -49,7 +49,9 @@ test('2,000 small changes beside 200 kB write less than 1 MB, and their long cha
   expect(await mesh.await(chat.peek())).toBe(2000)
 })
 
-test('a state that is larger than a new journal may get is written by its next owner only when it is replaced, and once', async () => {
+test('a state that is larger than a new journal may get is written by its next owner only when it is replaced, and once', {
+  tags: 'night',
+}, async () => {
   const bytes = 20_000_000
   const { mesh, host, chat, written } = await chatOf(bytes)
   mesh.crash(host)

@@ -39,7 +39,9 @@ async function stage(peers: string) {
   }
 }
 
-test('a plan that is too large to keep is made a second time, and counts each actor once', async () => {
+test('a plan that is too large to keep is made a second time, and counts each actor once', {
+  tags: 'night',
+}, async () => {
   const { mesh, note, mark } = await stage('a')
   const names = Array.from({ length: 24 }, (_, n) => `${n}`)
   for (const name of names) await mesh.await(note(name).write('old', 500_000))

@@ -234,7 +234,7 @@ describe('a restore to a record', () => {
     expect(records[0]!.caller).toBe('b')
   })
 
-  test('[exactly-once-in-state]: happens once, whenever the host dies', async () => {
+  test('[exactly-once-in-state]: happens once, whenever the host dies', { tags: 'night' }, async () => {
     for (let seed = 1; seed <= 12; seed++) {
       const mesh = await peers('abcde', seed)
       for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))

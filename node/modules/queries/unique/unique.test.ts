@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryTable } from '../../../../checkpoint/store/sorted-table.ts'
+import { sweep } from '../../../../test/sweep.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 import type { MeshError } from '../../../api/errors.ts'
@@ -54,7 +55,7 @@ test('[intents-before-rows]: one of two rivals wins, however long after the firs
   }
 })
 
-test.each(['nothing', 'crash', 'restart', 'fence', 'isolate', 'roll', 'move'] as const)(
+sweep(['nothing', 'crash', 'restart', 'fence', 'isolate', 'roll', 'move'] as const, 2)(
   '[intent-outlasts-write]: a rival waits for a record that is under way, and then comes: %s',
   async (fault) => {
     const { mesh, user, set } = await stage()
