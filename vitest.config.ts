@@ -23,8 +23,12 @@ const sharedProcess = {
   // The process starts, loads and compiles once, and the simulator's code is optimised once.
   isolate: false,
   maxWorkers: availableParallelism(),
-  // Most of what the simulator allocates is garbage a moment later: with room for it, it is not copied first.
-  execArgv: ['--max-semi-space-size=64'],
+  execArgv: [
+    // Most of what the simulator allocates is garbage a moment later: with room for it, it is not copied first.
+    '--max-semi-space-size=64',
+    // Otherwise V8 marks the whole heap, which earlier files have filled, after every few dozen megabytes of buffers.
+    '--external-memory-accounted-in-global-limit',
+  ],
   // Node loads the files itself. Vite would compile each, and make every use of an import a call of a getter.
   experimental: { viteModuleRunner: false, nodeLoader: false },
 }
