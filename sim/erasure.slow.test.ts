@@ -1,4 +1,4 @@
-// Erasures in a mesh with many cold segments. testnet/in-process/erasure.test.ts has what an app sees of them.
+// Erasures in a mesh with many cold segments. testnet/in-process/erasure.slow.test.ts has what an app sees of them.
 
 import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'

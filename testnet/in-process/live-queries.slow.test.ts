@@ -1,4 +1,4 @@
-// What apps do with live queries, on a test mesh. node/modules/watches/live-query.test.ts has the faults.
+// What apps do with live queries, on a test mesh. node/modules/watches/live-query.slow.test.ts has the faults.
 
 import { beforeEach, describe, expect, expectTypeOf, onTestFinished, test } from 'vitest'
 import { Actor, type ActorContext, index, type Watch, type WatchState } from '../../node/index.ts'

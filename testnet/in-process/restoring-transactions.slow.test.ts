@@ -1,4 +1,4 @@
-// A restore of some actors, beside transactions and other calls. restoring.test.ts has the restore itself.
+// A restore of some actors, beside transactions and other calls. restoring.slow.test.ts has the restore itself.
 
 import { expect, onTestFinished, test } from 'vitest'
 import type { RestoreActorsOptions } from '../../node/api/restoring.ts'

@@ -1,4 +1,4 @@
-// What apps do with watches, on a test mesh. node/modules/watches/watch.test.ts has the faults.
+// What apps do with watches, on a test mesh. node/modules/watches/watch.slow.test.ts has the faults.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest'

@@ -1,4 +1,4 @@
-// Unique values, with faults in the middle of a claim. testnet/in-process/unique.test.ts has what apps see.
+// Unique values, with faults in the middle of a claim. testnet/in-process/unique.slow.test.ts has what apps see.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryTable } from '../../../../checkpoint/store/sorted-table.ts'
