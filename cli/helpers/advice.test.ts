@@ -34,15 +34,19 @@ function asShown(command: string): string {
 
 const sh = (script: string): string => execFileSync('sh', ['-c', script], { encoding: 'utf8', stdio: 'pipe' })
 
-test('any name reaches the command as it is, as an argument and behind a flag', () => {
-  const property = fc.property(names, names, (name, dataDir) => {
-    const pasted = asShown(commandLine('mesh --force', [name], { '--data-dir': dataDir })).slice(1, -1)
-    const words = sh(`mesh() { printf '%s\\0' "$@"; }; ${pasted}`).split('\0').slice(0, -1)
+test('any name reaches the command as it is, as an argument and behind a flag', async () => {
+  const pairs = await fc.sample(fc.tuple(names, names), { numRuns: 200 })
+  const pasted = pairs.map(([name, dataDir]) =>
+    asShown(commandLine('mesh --force', [name], { '--data-dir': dataDir })).slice(1, -1),
+  )
+  // One shell runs all commands, because each fork of a large process takes long. An empty word ends a command.
+  const commands = sh([`mesh() { printf '%s\\0' "$@" ''; }`, ...pasted].join('\n')).split('\0\0')
+  const parsed = commands.slice(0, -1).map((words) => {
     const program = new Command().argument('<name>').option('--force').option('--data-dir <dir>')
-    program.exitOverride().parse(words, { from: 'user' })
-    expect([program.args, program.opts()]).toEqual([[name], { force: true, dataDir }])
+    program.exitOverride().parse(words.split('\0'), { from: 'user' })
+    return [program.args, program.opts()]
   })
-  fc.assert(property, { numRuns: 200 })
+  expect(parsed).toEqual(pairs.map(([name, dataDir]) => [[name], { force: true, dataDir }]))
 })
 
 test.each(['$(echo ran)', '`echo ran`', '"; echo ran; "', '\\"; echo ran; "', '\n$(echo ran)'])(
