@@ -127,8 +127,8 @@ declare module 'corestore' {
 declare module 'fd-lock' {
   /** The lock that corestore uses. It owns the file descriptor. */
   class FDLock {
-    constructor(fd: number)
-    /** Rejects if the file is locked, also by this process. */
+    constructor(fd: number, options?: { readonly wait: boolean })
+    /** Without `wait`, rejects if the file is locked, also by this process. */
     ready(): Promise<void>
     close(): Promise<void>
   }

@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { tarballOf } from '../../cli/helpers/pack.ts'
+import { ownTarball } from './own-tarball.ts'
 
 export const ROOT = join(import.meta.dirname, '../..')
 
@@ -28,7 +29,7 @@ const run = promisify(execFile)
 export async function pack(app: string, checkout = ROOT): Promise<string> {
   const tarball = join(app, 'actor-mesh.tgz')
   mkdirSync(app, { recursive: true })
-  writeFileSync(tarball, await tarballOf(checkout, { builds: checkout === ROOT }))
+  writeFileSync(tarball, await (checkout === ROOT ? ownTarball() : tarballOf(checkout, { builds: false })))
   return tarball
 }
 
