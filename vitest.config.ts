@@ -29,12 +29,13 @@ const sharedProcess = {
     // Otherwise V8 marks the whole heap, which earlier files have filled, after every few dozen megabytes of buffers.
     '--external-memory-accounted-in-global-limit',
   ],
-  // Node loads the files itself. Vite would compile each, and make every use of an import a call of a getter.
-  experimental: { viteModuleRunner: false, nodeLoader: false },
 }
 
-/** Real peers wait for half of their time, so three files fit on two cores. */
-const ownProcess = { maxWorkers: 3 }
+const ownProcess = {
+  // Real peers wait for half of their time, so three files fit on two cores.
+  maxWorkers: 3,
+  setupFiles: ['test/package-by-name.ts'],
+}
 
 const projects: ProjectConfig[] = [
   { name: 'quick', include: ['**/!(*.slow|*.real|*.night|*.alone).test.ts'], ...sharedProcess },
@@ -42,17 +43,19 @@ const projects: ProjectConfig[] = [
   { name: 'real', include: ['**/*.real.test.ts'], ...ownProcess },
   // LangGraph's suite takes `describe` and `expect` from the globals.
   { name: 'night', include: ['**/*.night.test.ts'], ...ownProcess, globals: true },
-  { name: 'alone', include: ['**/*.alone.test.ts'], maxWorkers: 1 },
+  { name: 'alone', include: ['**/*.alone.test.ts'], ...ownProcess, maxWorkers: 1 },
 ]
 
 export default defineConfig({
-  resolve: { tsconfigPaths: true }, // Examples import the package by its name.
   test: {
     exclude: NOT_OURS,
     // `minimal` prints only failures, each with what its test has logged.
     reporters: ['minimal', new SummaryReporter()],
     pool: 'forks',
     tags: [{ name: 'night', description: 'long sweeps, further seeds and rare corners' }],
+    // Node loads the files itself. Vite would compile each, and make every use of an import a call of a getter.
+    // So there is no `vi.mock`: a test replaces a function of Node.js, and calls `syncBuiltinESMExports`.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: ['test/property-seed.ts'],
     // For the hundreds of programs and threads that tests start, too: most of a start is loading and compiling.
     env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },

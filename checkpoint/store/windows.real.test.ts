@@ -1,7 +1,8 @@
 // The store under the rules that Windows has for open files. They are imitated here, because Wine lacks those for locks.
 
 import { fstatSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { open, readFile } from 'node:fs/promises'
+import fs, { open, readFile } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { isDamage, lockDirectory } from './directory.ts'
@@ -22,23 +23,21 @@ function descriptorsOf(path: string): string[] {
   })
 }
 
-vi.mock('node:fs/promises', async (original) => {
-  const fs = await original<typeof import('node:fs/promises')>()
-  const refuse = (code: string, what: string) => Promise.reject(Object.assign(new Error(what), { code }))
-  return {
-    ...fs,
-    async open(path: string, flags: string, mode?: number) {
-      const sync = () => refuse('EPERM', `${path} is open only for reading`)
-      return Object.assign(await fs.open(path, flags, mode), /[wa+]/.test(flags) || { sync, datasync: sync })
-    },
-    rename: (from: string, to: string) =>
-      descriptorsOf(to).length > 0 ? refuse('EPERM', `${to} is open`) : fs.rename(from, to),
-    readFile: (path: string, encoding: 'utf8') =>
-      /^lock:/m.test(descriptorsOf(path).join(''))
-        ? refuse('EBUSY', `${path} is locked`)
-        : fs.readFile(path, encoding),
-  }
+const real = { ...fs }
+const refuse = (code: string, what: string) => Promise.reject(Object.assign(new Error(what), { code }))
+Object.assign(fs, {
+  async open(path: string, flags: string, mode?: number) {
+    const sync = () => refuse('EPERM', `${path} is open only for reading`)
+    return Object.assign(await real.open(path, flags, mode), /[wa+]/.test(flags) || { sync, datasync: sync })
+  },
+  rename: (from: string, to: string) =>
+    descriptorsOf(to).length > 0 ? refuse('EPERM', `${to} is open`) : real.rename(from, to),
+  readFile: (path: string, encoding: 'utf8') =>
+    /^lock:/m.test(descriptorsOf(path).join(''))
+      ? refuse('EBUSY', `${path} is locked`)
+      : real.readFile(path, encoding),
 })
+syncBuiltinESMExports()
 
 function directoryOnWindows(): Promise<string> {
   vi.spyOn(process, 'platform', 'get').mockReturnValue('win32')

@@ -1,6 +1,8 @@
 // The write-ahead file after a crash, a power failure and damage, for every byte of it.
 
+import fs from 'node:fs'
 import { link, readFile, writeFile } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { logKey } from '../../mesh/ids.ts'
@@ -11,15 +13,12 @@ import { WatchedDisk } from './test-support/watched-disk.ts'
 import { readAhead, WriteAheadFile } from './write-ahead-file.ts'
 
 /** Leaves only this many bytes on the disk. */
-const disk = vi.hoisted(() => ({ left: Number.POSITIVE_INFINITY }))
-vi.mock('node:fs', async (original) => {
-  const fs = await original<typeof import('node:fs')>()
-  const writevSync: typeof fs.writevSync = (file, pieces, position) => {
-    const bytes = Buffer.concat(pieces as Buffer[])
-    return fs.writeSync(file, bytes, 0, Math.min(bytes.byteLength, disk.left), position)
-  }
-  return { ...fs, writevSync }
+const disk = { left: Number.POSITIVE_INFINITY }
+vi.spyOn(fs, 'writevSync').mockImplementation((file, pieces, position) => {
+  const bytes = Buffer.concat(pieces as Buffer[])
+  return fs.writeSync(file, bytes, 0, Math.min(bytes.byteLength, disk.left), position)
 })
+syncBuiltinESMExports()
 
 const LOG = logKey('ab'.repeat(32))
 const proofs = ['one', 'two', 'three', 'four'].map((text) => Buffer.from(text.repeat(5)))

@@ -139,14 +139,13 @@ export async function passing(
       if (kind === 'nothing') passed.add(witness)
     }
   const named = witnesses.filter(isTest)
-  for (const group of Map.groupBy(named, ({ file }) => sandbox.hasMocks(file)).values()) {
-    const files = [...new Set(group.map(({ file }) => file))]
-    const request = { files, pattern: group.map(({ title }) => `${pattern(title)}$`).join('|'), bail: 0 }
-    const { tests } = await sandbox.test(request, TEST_TIMEOUT_MS * files.length)
-    for (const witness of group) {
-      const own = tests.filter(({ file, title }) => file === witness.file && title === witness.title)
-      if (own.length > 0 && own.every(({ failure }) => failure === undefined)) passed.add(witness)
-    }
+  if (named.length === 0) return passed
+  const files = [...new Set(named.map(({ file }) => file))]
+  const request = { files, pattern: named.map(({ title }) => `${pattern(title)}$`).join('|'), bail: 0 }
+  const { tests } = await sandbox.test(request, TEST_TIMEOUT_MS * files.length)
+  for (const witness of named) {
+    const own = tests.filter(({ file, title }) => file === witness.file && title === witness.title)
+    if (own.length > 0 && own.every(({ failure }) => failure === undefined)) passed.add(witness)
   }
   return passed
 }

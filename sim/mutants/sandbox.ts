@@ -79,16 +79,9 @@ export class Sandbox {
     })
   }
 
-  /** Whether a test file replaces modules, which takes a server of its own. */
-  hasMocks(file: string): boolean {
-    return /\bvi\.(mock|doMock)\(/.test(this.#read(file))
-  }
-
   /** Runs tests in the copy. If they hang, or end the server, the reply has only an error. */
   async test(request: TestRequest, timeoutMs: number): Promise<TestReply> {
-    const hasMocks = request.files.some((file) => this.hasMocks(file))
-    if (hasMocks) this.#stopServer()
-    this.#server ??= fork('sim/mutants/test-server.ts', hasMocks ? ['--vite'] : [], {
+    this.#server ??= fork('sim/mutants/test-server.ts', {
       ...this.#environment(),
       detached: true, // so that its workers can be killed with it
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
@@ -101,7 +94,7 @@ export class Sandbox {
     const reply = await promise
     clearTimeout(timer)
     server.off('exit', fail)
-    if (hasMocks || !reply) this.#stopServer()
+    if (!reply) this.#stopServer()
     return reply ?? { tests: [], errors: [`vitest crashed, or did not end within ${timeoutMs} ms`] }
   }
 

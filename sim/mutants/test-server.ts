@@ -1,6 +1,5 @@
 // Runs tests on request, so that vitest starts once and not for each planted bug. Every request gets new worker
 // processes. They load the sources with Node itself, which is faster than Vite and leaves no cache to invalidate.
-// With `--vite`, Vite loads them, as mocks of modules require. Such a server is good for one request.
 
 import { relative } from 'node:path'
 import { createVitest } from 'vitest/node'
@@ -20,11 +19,7 @@ export interface TestReply {
   readonly errors: readonly string[]
 }
 
-const vitest = await createVitest('test', {
-  watch: false,
-  reporters: [{}],
-  experimental: { viteModuleRunner: process.argv.includes('--vite'), nodeLoader: false },
-})
+const vitest = await createVitest('test', { watch: false, reporters: [{}] })
 await vitest.standalone()
 
 const textOf = ({ name, message }: { name?: string; message: string }): string => `${name}: ${message}`

@@ -1,4 +1,6 @@
-import { expect, it, vi } from 'vitest'
+import dns from 'node:dns/promises'
+import { syncBuiltinESMExports } from 'node:module'
+import { expect, it } from 'vitest'
 import { parseAddress, placesOf, withLoopback } from './addresses.ts'
 
 it('a peer on this machine is also dialled on its loopback address, in case there is no network', () => {
@@ -8,10 +10,11 @@ it('a peer on this machine is also dialled on its loopback address, in case ther
   expect(withLoopback(told, '192.0.2.6', own)).toEqual(told)
 })
 
-const answers = vi.hoisted(() => [] as (readonly { address: string; family: number }[] | undefined)[])
-vi.mock('node:dns/promises', () => ({
+const answers: (readonly { address: string; family: number }[] | undefined)[] = []
+Object.assign(dns, {
   lookup: async () => answers.shift() ?? Promise.reject(new Error('getaddrinfo EAI_AGAIN')),
-}))
+})
+syncBuiltinESMExports()
 
 it('a name is looked up at each dial, stands for all its addresses, and for the last ones if the look-up fails', async () => {
   const places = async (address: string) => (await placesOf(parseAddress(address))).map(String)

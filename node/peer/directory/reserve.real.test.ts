@@ -1,5 +1,6 @@
 import { statfsSync } from 'node:fs'
-import { statfs } from 'node:fs/promises'
+import fs from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryDirectory } from '../../../checkpoint/store/test-support/temporary-directory.ts'
 import { CLOSE } from '../../api/close.ts'
@@ -9,15 +10,13 @@ import { problemOf } from '../../web/http/problems.ts'
 import { ReservedPorts } from '../platform/reserved-ports.ts'
 import { levelOf, Reserve, reserveFor } from './reserve.ts'
 
-vi.mock('node:fs/promises', async (original) => {
-  const real = await original<typeof import('node:fs/promises')>()
-  return { ...real, statfs: vi.fn(real.statfs) }
-})
+const statfs = vi.spyOn(fs, 'statfs')
+syncBuiltinESMExports()
 
 test('space is counted in the unit of the blocks, also where the best write is larger, as on virtiofs', async () => {
   const directory = await temporaryDirectory()
   const shared = { ...statfsSync(directory), bsize: 2 ** 20, frsize: 4096, blocks: 2 ** 18, bavail: 5120 }
-  vi.mocked(statfs).mockResolvedValueOnce(shared)
+  statfs.mockResolvedValueOnce(shared)
   const reserve = new Reserve(directory, undefined)
   await reserve.look()
   await reserve.stop()

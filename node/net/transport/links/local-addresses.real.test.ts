@@ -1,23 +1,25 @@
 // Real links on a machine whose list of addresses changes.
 
-import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
+import { syncBuiltinESMExports } from 'node:module'
+import os, { type NetworkInterfaceInfo } from 'node:os'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Peers, until } from '../test-support/peers.ts'
 
-vi.mock('node:os', { spy: true })
+const networkInterfaces = vi.spyOn(os, 'networkInterfaces')
+syncBuiltinESMExports()
 
 const peers = new Peers()
 afterEach(() => peers.stop())
 
 /** Resolves when two networks have seen the list. */
 async function machineHas(...addresses: readonly string[]): Promise<void> {
-  const list = vi.mocked(networkInterfaces).mockClear()
+  const list = networkInterfaces.mockClear()
   list.mockReturnValue({ eth0: addresses.map((address) => ({ address }) as NetworkInterfaceInfo) })
   await until(() => list.mock.calls.length >= 2)
 }
 
 async function linked() {
-  vi.mocked(networkInterfaces).mockReset()
+  networkInterfaces.mockReset()
   const [a, b] = [await peers.start(), await peers.start()]
   a.want(b)
   await until(() => a.isLinked(b) && b.isLinked(a), [a, b])
@@ -35,7 +37,7 @@ test('links stay if other addresses come and go, or if the machine hides its add
   const { a, b } = await linked()
   await machineHas('127.0.0.1', '192.0.2.7')
   await machineHas('127.0.0.1')
-  const hidden = vi.mocked(networkInterfaces).mockClear()
+  const hidden = networkInterfaces.mockClear()
   hidden.mockImplementation(() => {
     throw new Error('not permitted')
   })
