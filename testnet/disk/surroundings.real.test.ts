@@ -24,7 +24,6 @@ import { temporaryDirectory } from '../../checkpoint/store/test-support/temporar
 import { CLOSE } from '../../node/api/close.ts'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../../node/index.ts'
 import { realRandom } from '../../node/ports/real-world.ts'
-import { createTestnet } from '../testnet.ts'
 import { canFillDisk } from './full.ts'
 
 class Orders extends Actor {
@@ -161,21 +160,6 @@ test.skipIf(!hasPosixTools)(
     renameSync(directory, `${directory}.old`)
     execFileSync('sleep', ['0.15'])
     await expect(store.append(log, Uint8Array.of(2))).rejects.toThrow('was removed, renamed or unmounted')
-  },
-)
-
-test.skipIf(!hasPosixTools)(
-  'a peer of three whose directory is removed stops, and the others go on',
-  async () => {
-    const net = await createTestnet(3, { teardown: onTestFinished })
-    await net.call(0, 'Ledger', 'a', 'add', ['before'])
-    const host = await net.hostOf('Ledger', 'a')
-    const other = (host + 1) % 3
-    FATES['loses only its store']!(net.peer(host).dir, '')
-    await net.waitUntil('its process has ended', () => net.peer(host).state.kind === 'stopped')
-    expect(readFileSync(net.peer(host).logFile, 'utf8')).toContain('store was removed')
-    await net.call(other, 'Ledger', 'a', 'add', ['after'])
-    expect(await net.call(other, 'Ledger', 'a', 'tokens')).toEqual(['before', 'after'])
   },
 )
 

@@ -1,4 +1,4 @@
-// The test that ../other-realm.real.test.ts runs in a context of its own.
+// The test that ../other-realm.night.test.ts runs in a context of its own.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

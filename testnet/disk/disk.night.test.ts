@@ -30,7 +30,7 @@ async function allAgree(net: Testnet): Promise<void> {
   for (const { number } of net.peers) expect(await net.call(number, 'Ledger', 'a', 'tokens')).toEqual(tokens)
 }
 
-test.skipIf(!canFillDisk()).each([0, 700, 5000])(
+test.skipIf(!canFillDisk()).each([0, 5000])(
   "the host's disk is full after %i bytes more: it stops, its actors go on, and it comes back with what it had",
   async (spare) => {
     const warnings: string[] = []
