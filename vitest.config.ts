@@ -3,7 +3,8 @@
 //   name               runs in              how
 //   x.test.ts          npm test             shares its process with other files, and takes a few seconds at most
 //   x.slow.test.ts     npm run test:ci      the same, but takes longer, as most scenarios of the simulator do
-//   x.real.test.ts     npm run test:ci      has its own process, for real peers, sockets, threads or mocks of modules
+//   x.io.test.ts       npm run test:ci      shares its process with other files that use real sockets, disks and time
+//   x.real.test.ts     npm run test:ci      has its own process, because it changes or measures that, or starts others
 //   x.night.test.ts    npm run test:night   the same, but takes too long for each change
 //   x.alone.test.ts    npm run test:night   the same, and needs the whole machine
 //
@@ -38,8 +39,10 @@ const ownProcess = {
 }
 
 const projects: ProjectConfig[] = [
-  { name: 'quick', include: ['**/!(*.slow|*.real|*.night|*.alone).test.ts'], ...sharedProcess },
+  { name: 'quick', include: ['**/!(*.slow|*.io|*.real|*.night|*.alone).test.ts'], ...sharedProcess },
   { name: 'slow', include: ['**/*.slow.test.ts'], ...sharedProcess },
+  // A new process takes longer to load and warm up a peer's code than most of these files take to run.
+  { name: 'io', include: ['**/*.io.test.ts'], ...ownProcess, isolate: false },
   { name: 'real', include: ['**/*.real.test.ts'], ...ownProcess },
   // LangGraph's suite takes `describe` and `expect` from the globals.
   { name: 'night', include: ['**/*.night.test.ts'], ...ownProcess, globals: true },

@@ -1,4 +1,4 @@
-// What `admin.actors.import` does to one actor. cli/import.real.test.ts has files of many.
+// What `admin.actors.import` does to one actor. cli/import.io.test.ts has files of many.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorClasses, unique } from '../../node/index.ts'

@@ -1,4 +1,4 @@
-// `mesh export` against a real node. import.real.test.ts has the way back.
+// `mesh export` against a real node. import.io.test.ts has the way back.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { CLOSE } from '../node/api/close.ts'
