@@ -281,31 +281,6 @@ test('without the tracer, a standalone build of Next.js fails with the command t
   expect(printed).toContain('npm install @vercel/nft')
 })
 
-const lint = (tarball: string): void =>
-  test.each([
-    ['publint', ['--strict'], 'All good!'],
-    ['attw', [], 'No problems found'],
-  ])('%s finds nothing', async (tool, options, says) => {
-    const { code, out } = await node(join(ROOT, 'node_modules/.bin', tool), tarball, ...options)
-    expect(out).toContain(says)
-    expect(code).toBe(0)
-  })
-
-lint(join(app, 'actor-mesh.tgz'))
-
-test('"npx actor-mesh" runs the command of a clone, without the registry', async () => {
-  const { out } = await runIn(
-    ROOT,
-    'npx',
-    '--offline',
-    '--cache',
-    join(app, 'cache'),
-    'actor-mesh',
-    '--version',
-  )
-  expect(out).toContain(manifestOf(ROOT).version)
-})
-
 async function compile(source: string, options: string): Promise<unknown> {
   writeFileSync(join(app, 'types.ts'), source)
   const strict = `--noEmit --strict --skipLibCheck false --module nodenext ${options}`
@@ -431,7 +406,6 @@ describe('actor-mesh-client', () => {
 
   beforeAll(async () => {
     await writeClientPackage(ROOT, join(installed, 'dist'), client)
-    expect(await runIn(front, 'npm', 'pack', '--offline', client)).toMatchObject({ code: 0 })
     link(front, ROOT, [...Object.keys(manifestOf(client).dependencies!), 'react'])
     link(join(front, 'server'), ROOT, ['zod'])
     symlinkSync(installed, join(front, 'server/node_modules/actor-mesh'))
@@ -439,8 +413,6 @@ describe('actor-mesh-client', () => {
       writeFileSync(join(front, path), text)
   })
   afterAll(() => rmSync(front, { recursive: true, force: true }))
-
-  lint(join(front, `actor-mesh-client-${manifestOf(ROOT).version}.tgz`))
 
   test('needs two libraries, and React only for its hooks', () => {
     const { dependencies, peerDependencies, peerDependenciesMeta } = manifestOf(client)

@@ -14,6 +14,7 @@ export const PARTS: readonly string[] = [
   script('check'),
   tests('--project=quick'),
   ...inShards(2, tests('--project=slow')),
+  tests('--project=io'),
   ...inShards(2, tests('--project=real')),
   // The examples install the package with its documents. In shards of their own, they spare the others a repeat when a guide changes.
   ...inShards(2, tests('--project=night examples/')),
