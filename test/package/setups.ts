@@ -13,13 +13,13 @@ const PNPM = 'pnpm@12.30.1'
 const YARN = '@yarnpkg/cli-dist@4.19.0'
 
 const BUNDLED = 'actor-mesh cannot run inside a bundle'
-const HONO = ['hono@4.13.28', '@hono/node-server@2.2.0']
+const HONO = ['hono@5.0.10', '@hono/node-server@2.2.1']
 const VITE_DEV_SERVER = '@hono/vite-dev-server@0.26.1'
 const SVELTEKIT = [
-  '@sveltejs/kit@3.7.0',
-  '@sveltejs/adapter-node@6.0.6',
-  '@sveltejs/vite-plugin-svelte@7.4.0',
-  'svelte@5.63.0',
+  '@sveltejs/kit@3.7.1',
+  '@sveltejs/adapter-node@6.0.7',
+  '@sveltejs/vite-plugin-svelte@7.5.0',
+  'svelte@5.67.0',
   VITE,
 ]
 const READ = '/mesh/Counter/visits/read'
@@ -269,10 +269,10 @@ export const SETUPS: readonly Setup[] = [
   { name: 'TypeScript, run by Node', files: { 'app.mts': apps.TYPESCRIPT }, app: 'node app.mts' },
   typed('7.1.2'),
   typed('5.9.3'),
-  { name: 'tsx, ESM', tools: ['tsx@4.23.16'], files: { 'app.mts': apps.TYPESCRIPT }, app: 'tsx app.mts' },
+  { name: 'tsx, ESM', tools: ['tsx@4.23.18'], files: { 'app.mts': apps.TYPESCRIPT }, app: 'tsx app.mts' },
   {
     name: 'tsx, CommonJS',
-    tools: ['tsx@4.23.16'],
+    tools: ['tsx@4.23.18'],
     files: { 'app.cts': apps.TYPESCRIPT },
     app: 'tsx app.cts',
   },
