@@ -9,7 +9,7 @@ const ESBUILD = 'esbuild@0.28.2'
 const VITE = 'vite@8.4.6'
 const NEXT = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1']
 const JEST = 'jest@30.5.2'
-const PNPM = 'pnpm@12.30.1'
+const PNPM = 'pnpm@12.32.0'
 const YARN = '@yarnpkg/cli-dist@4.19.0'
 
 const BUNDLED = 'actor-mesh cannot run inside a bundle'
@@ -360,7 +360,7 @@ export const SETUPS: readonly Setup[] = [
     note: '[each with its own classes](#two-copies)',
   },
   refusing('Bun', '1.5.0', 'bun'),
-  refusing('Deno', '2.9.6', 'deno run --allow-all'),
+  refusing('Deno', '2.9.11', 'deno run --allow-all'),
   ...DEVELOPING,
   ...DEVELOPING.map(underWine),
   {
