@@ -311,11 +311,12 @@ test.each(LEDGER_KINDS)(
   },
 )
 
-sweep([
+test.each([
   ['a', 'post', ['x', 'Ledger', 'b']],
   ['b', 'arm', ['x', 100]],
 ])(
   '[quarantine-is-a-pause]: what %s.%s leaves to do ends three hosts, and is a dead letter after three more',
+  { tags: 'night' },
   async (name, method, args) => {
     const { at, ended } = await supervised()
     await at.place('a', at.ids[1]!, 'a1')
@@ -447,7 +448,7 @@ test.each([
   ['getState deadly', 'set', OwnFields],
   ['step b', 'begin', Devious],
   ['index b', 'begin', Devious],
-])('[culprit-ends-one-host]: "%s" after a call of %s', async (place, method, type) => {
+])('[culprit-ends-one-host]: "%s" after a call of %s', { tags: 'night' }, async (place, method, type) => {
   reach = () => {}
   const at = await meshOf(5, { types: [type, WideLedger] })
   const reports: boolean[] = []
@@ -472,31 +473,35 @@ class Clinging extends Ledger {
   }
 }
 
-sweep([
+test.each([
   ['', Ledger],
   [', whatever holds them up', Clinging],
-])('[blame-only-running-work]: the work of hosts that close gracefully is not blamed%s', async (_, type) => {
-  const at = await meshOf(5, { types: [type, WideLedger] })
-  const [zero, one, two, three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
-  await at.place('b', zero, 'b1')
-  await at.place('a', one, 'a1')
-  for (let n = 0; n < 10; n++) await at.call(zero, `c${n}`, 'add', 'c')
-  const long = code(at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 1_000_000], 600_000))
-  let answer = ''
-  void long.then((text) => {
-    answer = text
-  })
-  for (let restart = 0; restart < 5; restart++) {
-    await at.mesh.clock.run(1000)
-    const owner = at.owner('a')
-    if (owner === zero) break
-    const boot = at.boot(owner)
-    await at.mesh.await(at.runtimes.get(owner)!.finish('closing'))
-    at.mesh.kill(owner)
-    await at.recovered(boot)
-    await at.mesh.start(owner)
-  }
-  expect([one, two, three, four]).toContain(at.owner('a'))
-  expect(answer).toBe('')
-  expect(at.entry('a')!.poisonChecks?.filter(({ lost }) => lost > 0) ?? []).toEqual([])
-})
+])(
+  '[blame-only-running-work]: the work of hosts that close gracefully is not blamed%s',
+  { tags: 'night' },
+  async (_, type) => {
+    const at = await meshOf(5, { types: [type, WideLedger] })
+    const [zero, one, two, three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
+    await at.place('b', zero, 'b1')
+    await at.place('a', one, 'a1')
+    for (let n = 0; n < 10; n++) await at.call(zero, `c${n}`, 'add', 'c')
+    const long = code(at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 1_000_000], 600_000))
+    let answer = ''
+    void long.then((text) => {
+      answer = text
+    })
+    for (let restart = 0; restart < 5; restart++) {
+      await at.mesh.clock.run(1000)
+      const owner = at.owner('a')
+      if (owner === zero) break
+      const boot = at.boot(owner)
+      await at.mesh.await(at.runtimes.get(owner)!.finish('closing'))
+      at.mesh.kill(owner)
+      await at.recovered(boot)
+      await at.mesh.start(owner)
+    }
+    expect([one, two, three, four]).toContain(at.owner('a'))
+    expect(answer).toBe('')
+    expect(at.entry('a')!.poisonChecks?.filter(({ lost }) => lost > 0) ?? []).toEqual([])
+  },
+)

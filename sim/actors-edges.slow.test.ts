@@ -2,7 +2,6 @@
 
 import { expect, test } from 'vitest'
 import type { ActorOptions } from '../node/api/actor-options.ts'
-import { sweep } from '../test/sweep.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, WideLedger } from './ledger.ts'
@@ -154,7 +153,9 @@ test('[needed-calls-pass] a neighbour serves the long call that needs it', async
   expect(await at.tokens(app, 'b')).toHaveLength(4)
 })
 
-test('[needed-calls-pass] a slow neighbour serves a call that needs it only later', async () => {
+test('[needed-calls-pass] a slow neighbour serves a call that needs it only later', {
+  tags: 'night',
+}, async () => {
   const { at, app, mesh, beginMove } = await stage()
   const calls = [at.send(app, 'a', 'thankLater', ['b']), at.send(app, 'b', 'work', [700])]
   await mesh.clock.run(300)
@@ -198,8 +199,9 @@ test('a long read holds up neither the move nor a neighbour', async () => {
   expect(at.owner('b')).not.toBe(before)
 })
 
-sweep([5, 50, 600])(
+test.each([5, 50, 600])(
   '[needed-calls-pass] a deployment interrupts no actors that call each other after %i ms',
+  { tags: 'night' },
   async (ms) => {
     const app = nameOf(0)
     let runs = 0

@@ -127,7 +127,9 @@ describe.each<[string, ActorOptions]>([
     expect(await at.exists('a')).toBe(true)
   })
 
-  test('[first-success-creates] the mail of onActivate stays unsent if the first call throws, whenever the host crashes', async () => {
+  test('[first-success-creates] the mail of onActivate stays unsent if the first call throws, whenever the host crashes', {
+    tags: 'night',
+  }, async () => {
     const { at, mesh, app, call, tokens, crash } = await stage(layout)
     await call('inbox', 'size')
     for (const ms of [0, 2, 4, 6, 9, 13, 20, 100]) {
@@ -230,7 +232,9 @@ describe.each<[string, ActorOptions]>([
     expect((await tokens('a')).toSorted()).toEqual(at.others(app))
   })
 
-  test('[only-creators-create] other calls, sends and watches find no actor, through crashes and a deployment', async () => {
+  test('[only-creators-create] other calls, sends and watches find no actor, through crashes and a deployment', {
+    tags: 'night',
+  }, async () => {
     const { at, mesh, runtime, call, tokens, remove, crash, deploy } = await stage({
       ...layout,
       methods: { open: { creates: true } },
@@ -270,7 +274,9 @@ describe.each<[string, ActorOptions]>([
     expect(await tokens('a')).toEqual(['first', 'behind'])
   })
 
-  test('a backup brings a deleted actor back with its alarm, whenever the host crashes, and nobody sees another state', async () => {
+  test('a backup brings a deleted actor back with its alarm, whenever the host crashes, and nobody sees another state', {
+    tags: 'night',
+  }, async () => {
     const { at, mesh, runtime, app, call, tokens, remove, crash, withFiles } = await stage({
       ...layout,
       methods: { arm: { creates: true } },

@@ -161,7 +161,7 @@ test('[relay-names-sender]: a frame is accepted only from the present boot of it
   expect(heard).toEqual([[three, at.boot(three), 2]])
 })
 
-test('large results, creations and backups also work through other peers', async () => {
+test('large results, creations and backups also work through other peers', { tags: 'night' }, async () => {
   const at = await meshOf(5)
   const { host, caller, other } = await placed(at)
   await at.call(host, 'a', 'add', 'x'.repeat(5_000_000))

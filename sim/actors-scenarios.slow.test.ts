@@ -6,7 +6,9 @@ import { ActorMesh, type SentFrame } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, noticeOf, watch } from './actor-stage.ts'
 import type { Listed, Relayed, Seen } from './ledger.ts'
 
-test('move-to-a-host-with-an-older-journal: the newest epoch wins, not the newest journal', async () => {
+test('move-to-a-host-with-an-older-journal: the newest epoch wins, not the newest journal', {
+  tags: 'night',
+}, async () => {
   const at = await meshOf(5)
   const [, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('old', two, 'o1') // two has the older journal
@@ -21,7 +23,9 @@ test('move-to-a-host-with-an-older-journal: the newest epoch wins, not the newes
   expect(await at.tokens(three, 'old')).toEqual(['o1'])
 })
 
-test('move-away-and-back-without-a-write keeps the state through three owners', async () => {
+test('move-away-and-back-without-a-write keeps the state through three owners', {
+  tags: 'night',
+}, async () => {
   const at = await meshOf(5)
   const [, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')

@@ -171,7 +171,7 @@ test('when the target is deleted, each send runs once and in its order, in that 
 test.each([
   ['have large arguments', MAX_UNDER_WAY_BYTES / 2 + 1, 0],
   ['go to a slow method', 0, 600],
-])('sends that %s leave one at a time', async (_, bytes, ms) => {
+])('sends that %s leave one at a time', { tags: 'night' }, async (_, bytes, ms) => {
   const { at, post, arrived } = await stage(() => new Promise((resolve) => at.mesh.clock.set(ms, resolve)))
   let followers = 0
   at.onFrame = (sent) => {

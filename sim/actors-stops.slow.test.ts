@@ -270,6 +270,7 @@ test('work without an end leaves time for the hand-over, and is no crash', async
 
 test.each(['restart', 'kill'] as const)(
   'an actor beyond its restarts waits with its state, alarms and sends, through further losses, until a %s',
+  { tags: 'night' },
   async (how) => {
     const { at, ref, done, begun } = await strictMesh(5)
     const [zero, one] = at.ids as [PeerId, PeerId]

@@ -360,6 +360,7 @@ test.each([HOUR, -HOUR])(
 
 test.each([HOUR, -HOUR])(
   '[alarms-follow-mesh-time]: an interval goes on while the clock stays %i ms off for minutes, and when it is right again',
+  { tags: 'night' },
   async (ms) => {
     const { at, zero } = await pair()
     await at.call(zero, 'a', 'every', 'beat', 5000)

@@ -160,6 +160,7 @@ test('[moment-has-sealed-ends]: a recovery that is stamped before the last block
 
 test.each([1, 3])(
   '[position-follows-uploads]: after an outage with a deployment of %i peers, each moment of it is there',
+  { tags: 'night' },
   async (peers) => {
     const mesh = await archivedMesh(peers, { settings: { journalMaxBlocks: 8 } })
     const { at, objects, status } = mesh
@@ -305,7 +306,9 @@ test('[sharing-ends-at-erasure]: no later journal keeps what was erased', async 
   ])
 })
 
-test('with one busy host, each byte is uploaded once, with few requests, and with none but those for the lease at rest', async () => {
+test('with one busy host, each byte is uploaded once, with few requests, and with none but those for the lease at rest', {
+  tags: 'night',
+}, async () => {
   const mesh = await archivedMesh(3)
   const { at, objects, status, now } = mesh
   await write(mesh, 'first', 1)
@@ -447,7 +450,9 @@ test('a store that somebody has emptied is noticed, and filled again', async () 
   expect((await restored(mesh.at, await mesh.open(), undefined, 'a')).tokens[0]).toHaveLength(6)
 })
 
-test('a long run keeps two bases, and a damaged one leaves the moments of the other', async () => {
+test('a long run keeps two bases, and a damaged one leaves the moments of the other', {
+  tags: 'night',
+}, async () => {
   const mesh = await archivedMesh(1)
   const { at, objects } = mesh
   for (let n = 0; n < 530; n++) {
@@ -580,7 +585,9 @@ test('hosts warn if they differ in their archives, and if none can write it any 
   expect(texts(third)).toMatch(/^the archive memory has nothing after \S+ no live peer can write it[^\n]+$/)
 })
 
-test('[writer-ends-with-boot]: an archiver that was frozen for long does not write among the manifests that were removed meanwhile', async () => {
+test('[writer-ends-with-boot]: an archiver that was frozen for long does not write among the manifests that were removed meanwhile', {
+  tags: 'night',
+}, async () => {
   const mesh = await archivedMesh(3)
   const { at, objects } = mesh
   const [zero, one] = at.ids as [PeerId, PeerId]
@@ -942,6 +949,7 @@ test('[highest-lease-counts]: a holder that wakes up does not get a number that 
 
 test.each([1, 3])(
   '[superseded-mesh-takes-no-writes]: %i peers that were cut off from their store find a successor, until a person decides',
+  { tags: 'night' },
   async (peers) => {
     const mesh = await archivedMesh(peers)
     const { at, objects } = mesh
@@ -1043,7 +1051,9 @@ test.each(['refuses', 'hangs'])(
   },
 )
 
-test('[retention-belongs-to-archive]: the longest option of any peer stays, and only a command shortens it', async () => {
+test('[retention-belongs-to-archive]: the longest option of any peer stays, and only a command shortens it', {
+  tags: 'night',
+}, async () => {
   const objects = new MemoryObjects()
   const options: ActorMeshOptions & { archive: ArchiveInit } = {
     archive: { objects, retentionMs: 20_000 },
@@ -1301,7 +1311,9 @@ class VersionedObjects extends MemoryObjects {
   }
 }
 
-test('[steady-holder-lists-rarely]: an idle month takes under 180,000 requests, and keeps few leases', async () => {
+test('[steady-holder-lists-rarely]: an idle month takes under 180,000 requests, and keeps few leases', {
+  tags: 'night',
+}, async () => {
   const objects = new VersionedObjects()
   const at = await meshOf(1, { archive: { objects } })
   await at.mesh.clock.run(60_000)

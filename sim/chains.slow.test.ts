@@ -175,7 +175,9 @@ describe.each([
   ['awake', 0],
   ['asleep', 300],
 ])('actors that are %s', (_, idleMs) => {
-  test('[copy-before-drop] the segment with a snapshot goes only after the state was written again', async () => {
+  test('[copy-before-drop] the segment with a snapshot goes only after the state was written again', {
+    tags: 'night',
+  }, async () => {
     const { at, cold, say } = await stage({ idleMs })
     await say('later')
     await at.mesh.await(runtimeOf(at).delete('Ledger', 'b5'))

@@ -68,6 +68,7 @@ const parameters = {
 }
 
 test('random waits between actors: each call is soon answered or refused, and a refused one has changed nothing', {
+  tags: 'night',
   timeout: 300_000,
 }, async () => {
   await fc.assert(

@@ -4,7 +4,6 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
-import { sweep } from '../test/sweep.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type Tried, WideLedger } from './ledger.ts'
@@ -159,8 +158,9 @@ const STARTS = [
   ['alarm', 'a', 'plan'],
 ]
 
-sweep(STARTS)(
+test.each(STARTS)(
   '[call-has-one-owner]: a quarantined %s is left to its dead letter, whose retry pays once',
+  { tags: 'night' },
   async (_, name, method) => {
     const { at, app, mesh, world, letters, retry, crash, held } = await stage()
     await at.call(app, 'a', 'size')

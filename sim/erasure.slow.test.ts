@@ -112,7 +112,9 @@ test('[deletion-is-reported]: the loss of a host stands for its report', async (
   expect(on.at.registry().erasure.neededAt).toBeDefined()
 })
 
-test('[deletion-is-reported]: a mesh at rest writes nothing, once it has erased a deletion whose report was lost', async () => {
+test('[deletion-is-reported]: a mesh at rest writes nothing, once it has erased a deletion whose report was lost', {
+  tags: 'night',
+}, async () => {
   const on = await stage()
   const { at } = on
   await on.nextWeek()
@@ -146,7 +148,9 @@ test('[deletion-is-reported]: a mesh at rest writes nothing, once it has erased 
   expect([data(), logs()]).toEqual([before, afterLeap])
 })
 
-test('without their class, shards are copied through many journals, also across a crash', async () => {
+test('without their class, shards are copied through many journals, also across a crash', {
+  tags: 'night',
+}, async () => {
   const on = await stage()
   await on.remove('s100')
   await on.restart(false)

@@ -59,7 +59,9 @@ test('replicas that have forgotten a retired journal do not acknowledge writes o
   await on.whole()
 })
 
-test('a candidate of an old term gets no vote about a forgotten registry log', async () => {
+test('a candidate of an old term gets no vote about a forgotten registry log', {
+  tags: 'night',
+}, async () => {
   const on = await stage(42, 5, threeCopies, { retiredNames: 1, registryMaxBlocks: 20 })
   const { pointer } = on.driver(on.head)
   const { key, replicas } = pointer!

@@ -148,7 +148,7 @@ describe('writes among the other peers take no longer than without a fault', () 
     grey: (at: ActorMesh, id: PeerId) => at.mesh.network.grey.set(id, 0.56),
   }
   for (const who of ['head', 'other'] as const)
-    test.each(Object.entries(FAULTS))(`${who} is %s, and returns`, async (_, inject) => {
+    sweep(Object.entries(FAULTS), 2)(`${who} is %s, and returns`, async (_, inject) => {
       const at = await populated()
       const { clock, network } = at.mesh
       const id = someone(at, who)
@@ -167,6 +167,7 @@ describe('writes among the other peers take no longer than without a fault', () 
 
 test.each([0.4, 0.5, 0.6, 0.7])(
   'the head of four is cut off, and another loses %d of its packets: the other two take over',
+  { tags: 'night' },
   async (loss) => {
     const at = await meshOf(4)
     const { clock, network, peers } = at.mesh
@@ -260,8 +261,9 @@ test('every peer reaches two neighbours: actors answer all peers that reach a ma
   expect(waits.longestMs).toBeLessThan(ANSWERED_MS)
 })
 
-sweep(['head', 'other'] as const)(
+test.each(['head', 'other'] as const)(
   'most of what is sent to a peer (%s) is late by time-outs of TCP: it is treated as one that is cut off',
+  { tags: 'night' },
   async (who) => {
     const at = await populated()
     const id = someone(at, who)
@@ -273,7 +275,9 @@ sweep(['head', 'other'] as const)(
   },
 )
 
-test('a new peer with the lowest ID reaches only a minority: it does not become head', async () => {
+test('a new peer with the lowest ID reaches only a minority: it does not become head', {
+  tags: 'night',
+}, async () => {
   const at = await populated()
   const { network } = at.mesh
   const newcomer = at.mesh.name(-1)

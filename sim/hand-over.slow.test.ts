@@ -178,7 +178,9 @@ test('a shard that keeps moving between two open journals does not collect segme
   await expectFilled(at, names)
 })
 
-test('[few-shards-at-a-time]: the last turn leaves slow calls the time to finish', async () => {
+test('[few-shards-at-a-time]: the last turn leaves slow calls the time to finish', {
+  tags: 'night',
+}, async () => {
   const at = await stage({
     settings: { shards: 12, journalMaxBytes: 256 * JOURNAL_BYTES, leaveTimeoutMs: 5000 },
   })
@@ -200,8 +202,9 @@ test('[few-shards-at-a-time]: the last turn leaves slow calls the time to finish
   expect(runs).toBe(calls.length)
 })
 
-sweep([0, 800])(
+test.each([0, 800])(
   '[few-shards-at-a-time]: a crowded shard stops only when the one before it has moved, with a head that takes %i ms',
+  { tags: 'night' },
   async (headMs) => {
     const at = await stage({ settings: { shards: 2, journalMaxBytes: 256 * JOURNAL_BYTES } })
     const names = await fill(at, 600)

@@ -448,6 +448,7 @@ describe('a key', () => {
     ['session', inSession(1), 15 * MINUTE_MS],
   ])(
     '[key-expires-by-time]: a %s lasts for its time, also at a host whose clock is ahead',
+    { tags: 'night' },
     async (_, how, lifeMs) => {
       const { at, other, host, call, leap } = await stage()
       await call(other, how, 'put', 'x')
@@ -568,7 +569,9 @@ describe('[keyed-call-survives-fencing]: a keyed call whose peer is cut off and 
     },
   )
 
-  test('leaves the repeat to its caller after minutes, because its actor will forget it', async () => {
+  test('leaves the repeat to its caller after minutes, because its actor will forget it', {
+    tags: 'night',
+  }, async () => {
     const { at, called, mend, end } = await cutOff('gateway', { ...inSession(1), timeoutMs: DAY_MS })
     await at.mesh.clock.run(5 * MINUTE_MS)
     mend()

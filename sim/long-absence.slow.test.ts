@@ -56,7 +56,9 @@ test('it was forgotten, and meets only peers that joined long after it went', { 
   on.end()
 })
 
-test('[follow-own-history]: it refuses old copies of the others, however far they have gone', async () => {
+test('[follow-own-history]: it refuses old copies of the others, however far they have gone', {
+  tags: 'night',
+}, async () => {
   const on = await ActorMesh.of(3, { settings })
   const [a, b, away] = on.ids as [PeerId, PeerId, PeerId]
   const images = [a, b].map((id) => [id, on.mesh.disks.get(id)!.image()] as const)

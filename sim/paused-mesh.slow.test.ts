@@ -203,13 +203,17 @@ const OVERDUE = [
   'listener',
 ]
 
-test.each([1, 3])('[paused-mesh-begins-nothing], and wakes nobody for it, on %i peers', async (size) => {
-  const happened = await new Restore(size, async (run) => {
-    expect([...started]).toEqual([])
-    expect(run.isAtRest).toBe(true)
-  }).play()
-  expect(happened.toSorted()).toEqual(OVERDUE.toSorted())
-})
+test.each([1, 3])(
+  '[paused-mesh-begins-nothing], and wakes nobody for it, on %i peers',
+  { tags: 'night' },
+  async (size) => {
+    const happened = await new Restore(size, async (run) => {
+      expect([...started]).toEqual([])
+      expect(run.isAtRest).toBe(true)
+    }).play()
+    expect(happened.toSorted()).toEqual(OVERDUE.toSorted())
+  },
+)
 
 const balances = (run: Restore, ...names: string[]) =>
   Promise.all(names.map((name) => run.call('Account', name, 'balance')))
@@ -271,6 +275,7 @@ test.each([
   [3, 'stops'],
 ])(
   '[pause-forgets-nothing]: what calls begin in the pause runs after it, on %i peers through %s',
+  { tags: 'night' },
   async (size, what) => {
     const happened = await new Restore(size, async (run) => {
       await run.call('Mailer', 'new', 'begin', 'now')

@@ -3,6 +3,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { sweep } from '../test/sweep.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { ActorMesh, type ActorMeshOptions } from './actor-mesh.ts'
 
@@ -39,6 +40,7 @@ test.each([
   { perSecond: 2000, trips: 1.35, changesPerBlock: 20 },
 ])(
   '[paced-pipeline]: at $perSecond calls a second, a change does not wait for the round trip of another',
+  { tags: 'night' },
   async ({ perSecond, trips, changesPerBlock }) => {
     const { on, host } = await farApart()
     let blocks = 0
@@ -67,17 +69,14 @@ const FAULTS: Record<string, (on: ActorMesh, host: PeerId) => void> = {
   },
 }
 
-test.each(Object.keys(FAULTS))(
-  'with several blocks in flight %s, and each call counts once',
-  async (fault) => {
-    const { on, host, other } = await farApart()
-    on.mesh.clock.set(200, () => FAULTS[fault]!(on, host))
-    const calls = await load(on, other, 150, 200)
-    await on.mesh.await(Promise.all(calls))
-    // The state is read from the disks.
-    for (const { id } of on.live) on.mesh.kill(id)
-    for (const id of on.ids) await on.mesh.start(id)
-    expect((await on.tokens(other, 'x')).toSorted()).toEqual([FIRST, ...calls.map((_, n) => `${n}`)].sort())
-    on.end()
-  },
-)
+sweep(Object.keys(FAULTS))('with several blocks in flight %s, and each call counts once', async (fault) => {
+  const { on, host, other } = await farApart()
+  on.mesh.clock.set(200, () => FAULTS[fault]!(on, host))
+  const calls = await load(on, other, 150, 200)
+  await on.mesh.await(Promise.all(calls))
+  // The state is read from the disks.
+  for (const { id } of on.live) on.mesh.kill(id)
+  for (const id of on.ids) await on.mesh.start(id)
+  expect((await on.tokens(other, 'x')).toSorted()).toEqual([FIRST, ...calls.map((_, n) => `${n}`)].sort())
+  on.end()
+})

@@ -112,7 +112,9 @@ async function rot(at: ActorMesh, id: PeerId, log: LogKey): Promise<void> {
   await at.mesh.until('the damage is found', () => driver.damagedCopies().length > 0)
 }
 
-test('[risk-stops-no-serving]: nobody waits for cold segments that a full disk cannot take', async () => {
+test('[risk-stops-no-serving]: nobody waits for cold segments that a full disk cannot take', {
+  tags: 'night',
+}, async () => {
   const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3, 5, SMALL)
   const slow = at.mesh.peers.get(ids[2])!.driver
   at.mesh.network.fate = (_from, to, message) => {
@@ -130,7 +132,9 @@ test('[risk-stops-no-serving]: nobody waits for cold segments that a full disk c
   await ready()
 })
 
-test('[risk-stops-no-serving]: nobody waits for the replacement of a lost replica on a full disk', async () => {
+test('[risk-stops-no-serving]: nobody waits for the replacement of a lost replica on a full disk', {
+  tags: 'night',
+}, async () => {
   const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(4, 3, SMALL)
   const replicas = (await coldSegmentIn(at, 3)).replicas.map(({ peer }) => peer)
   const spare = at.mesh.peers.get(at.others(...replicas)[0]!)!.driver
@@ -144,7 +148,9 @@ test('[risk-stops-no-serving]: nobody waits for the replacement of a lost replic
   await ready(asked)
 })
 
-test('[risk-stops-no-serving]: nobody waits for cold segments to reach a third zone whose disk is full', async () => {
+test('[risk-stops-no-serving]: nobody waits for cold segments to reach a third zone whose disk is full', {
+  tags: 'night',
+}, async () => {
   const describe = (id: PeerId) => ({ labels: { zone: 'aabc'[Number(id.at(-1))]! } })
   const { at } = await readyMesh(3, 3, { ...SMALL, describe })
   await coldSegmentIn(at, 3)

@@ -136,6 +136,7 @@ const onComputers = (computers: string) =>
 
 test.each(['aabc', 'abca', 'aaabc', 'aabbcc'])(
   '[no-computer-has-majority]: on the computers %s, the loss of any of them stops nothing',
+  { tags: 'night' },
   async (computers) => {
     for (const lost of new Set(computers)) {
       const at = await onComputers(computers)

@@ -29,7 +29,7 @@ describe('a process ends at the n-th message of a kind, while the head is taken 
   const places = Array.from({ length: EACH }, (_, index) => index + 1)
   for (const [name, is] of kinds)
     for (const who of ['sender', 'receiver'] as const)
-      sweep(places)(`${name}: the ${who}, at message %i`, async (n) => {
+      sweep(places, who === 'sender' ? 1 : 0)(`${name}: the ${who}, at message %i`, async (n) => {
         const on = await stage(n, 5)
         let count = 0
         on.mesh.kill(on.head, true)
@@ -45,7 +45,7 @@ describe('a process ends at the n-th message of a kind, while the head is taken 
       })
 })
 
-test('one-to-three-founder-dies-at-each-step', { timeout: 600_000 }, async () => {
+test('one-to-three-founder-dies-at-each-step', { tags: 'night', timeout: 600_000 }, async () => {
   for (let at = 5; at < 700; at += 12) {
     const on = new Stage(at, 3)
     for (const [index, id] of on.ids.entries()) await on.start(id, index === 0)
@@ -251,6 +251,7 @@ test('roll-opens-a-journal-during-recovery: the recovery takes it along', async 
 })
 
 test('seal-during-a-write-in-flight: the host is frozen once at each of its messages', {
+  tags: 'night',
   timeout: 120_000,
 }, async () => {
   for (let n = 1; n <= 8; n++) {
@@ -314,7 +315,9 @@ for (const power of [false, true])
     }
   })
 
-test('head-without-replicas: a head without its majority acknowledges nothing, and continues when that returns', async () => {
+test('head-without-replicas: a head without its majority acknowledges nothing, and continues when that returns', {
+  tags: 'night',
+}, async () => {
   const on = await stage(14, 5)
   const { head } = on
   const others = on.ids.filter((id) => id !== head)
@@ -383,7 +386,9 @@ test('a peer with a lower ID that reaches the head but no majority causes no rep
   await on.mesh.until('it gets the head once it reaches a majority', () => on.driver(low).isHead, 300_000)
 })
 
-test('retire-uncommitted-at-take-over: no replica drops a journal that the registry still has', async () => {
+test('retire-uncommitted-at-take-over: no replica drops a journal that the registry still has', {
+  tags: 'night',
+}, async () => {
   const on = await stage(17, 5)
   const { head } = on
   const host = on.ids[3]!

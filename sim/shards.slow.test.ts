@@ -202,7 +202,9 @@ test('only force deletes an actor whose segment is out of reach, because its las
   expect(await tokensOf(at, ['a'])).toEqual([['anew']])
 })
 
-test('[memory-has-own-records] actors are found while their journals are closed, inventoried and compacted', async () => {
+test('[memory-has-own-records] actors are found while their journals are closed, inventoried and compacted', {
+  tags: 'night',
+}, async () => {
   const { at, zero } = await stage()
   const names = await fill(at)
   for (const name of names) {
@@ -265,7 +267,7 @@ test('[count-before-drop]: births that a lost host has not reported are counted'
   expect(at.entry('a')!.census!.count).toBe(21)
 })
 
-test('restarted actors keep their state and alarms, while journals roll', async () => {
+test('restarted actors keep their state and alarms, while journals roll', { tags: 'night' }, async () => {
   const { at, zero, two } = await stage()
   const names = ['stays', 'restarted', 'killed']
   await each(at, names, (name) => at.send(zero, name, 'arm', ['x', 70_000]))
@@ -362,7 +364,9 @@ test('the metrics count an alarm that waits in a cold segment', async () => {
   expect(at.runtimes.get(at.owner('late'))!.host.taskQueue.alarms).toBe(1)
 })
 
-test('a new owner starts the sleepers whose workflows wait, once and one by one, and no others', async () => {
+test('a new owner starts the sleepers whose workflows wait, once and one by one, and no others', {
+  tags: 'night',
+}, async () => {
   const { at, zero } = await stage()
   const names = namesOf('w', 70)
   await each(at, names, (name) => at.send(zero, name, 'wait'))
@@ -468,7 +472,7 @@ test('deleted actors give their disk space back', async () => {
   expect(await listed(at)).toEqual(['a'])
 })
 
-test('cold segments of which a third is needed are compacted', async () => {
+test('cold segments of which a third is needed are compacted', { tags: 'night' }, async () => {
   const { at } = await stage({}, 3)
   const names = await fill(at, 's', 300)
   const before = coldSegments(at).map(({ key }) => key)
@@ -481,7 +485,9 @@ test('cold segments of which a third is needed are compacted', async () => {
   await expectFilled(at, kept)
 })
 
-test('[wake-progress-is-durable], [count-before-drop]: a new owner reads no cold segment, and alarms in them still ring', async () => {
+test('[wake-progress-is-durable], [count-before-drop]: a new owner reads no cold segment, and alarms in them still ring', {
+  tags: 'night',
+}, async () => {
   const { at, zero } = await stage({}, 3)
   await at.call(zero, 'early', 'arm', 'rung', 40_000)
   const names = await fill(at, 's', 300)
@@ -499,7 +505,7 @@ test('[wake-progress-is-durable], [count-before-drop]: a new owner reads no cold
   await at.mesh.until('the alarm rings', () => started.includes('early'), 40_000)
 })
 
-test('deletions that go on do not have the cold segments read each time', async () => {
+test('deletions that go on do not have the cold segments read each time', { tags: 'night' }, async () => {
   const { at, one } = await stage({}, 3)
   await fill(at, 's', 300)
   const spentMs = () => at.mesh.peers.get(one)!.driver.background.metrics.spentMs.compaction
@@ -517,7 +523,9 @@ test('deletions that go on do not have the cold segments read each time', async 
   expect(await spentWith(namesOf('s', 9).slice(1))).toBeLessThan(3 * forOne)
 })
 
-test('tombstones that fill cold segments give their disk space back when they expire, although nothing else happens', async () => {
+test('tombstones that fill cold segments give their disk space back when they expire, although nothing else happens', {
+  tags: 'night',
+}, async () => {
   const { at } = await stage({}, 3)
   const names = namesOf('t'.repeat(150), 150)
   await each(at, names, (name) => at.send(at.head, name, 'size'))
@@ -559,7 +567,9 @@ test.each(['throws', 'ends its host'])(
   },
 )
 
-test('[nothing-after-hand-over] an actor whose move waits for a step does not fall asleep and wake up behind its hand-over', async () => {
+test('[nothing-after-hand-over] an actor whose move waits for a step does not fall asleep and wake up behind its hand-over', {
+  tags: 'night',
+}, async () => {
   let step = Promise.withResolvers<void>()
   class Working extends Member {
     static override readonly actorName = 'Ledger'
@@ -636,7 +646,9 @@ async function replacement(sendMs: number) {
   return { at, seen, progress, ended }
 }
 
-test('[copy-window-fits-the-link]: a fast link carries many segments at once, from all holders', async () => {
+test('[copy-window-fits-the-link]: a fast link carries many segments at once, from all holders', {
+  tags: 'night',
+}, async () => {
   const { seen, ended } = await replacement(0)
   await ended()
   expect(seen.mostOnTheWay).toBeGreaterThan(4)
@@ -672,7 +684,9 @@ test('[copies-before-load]: a peer with a new disk gets its share of the shards 
   await at.mesh.until('it has shards', () => shardsThere().length > 4)
 })
 
-test('another peer sees how far a new replica is, and how long the rest takes', async () => {
+test('another peer sees how far a new replica is, and how long the rest takes', {
+  tags: 'night',
+}, async () => {
   const { at, progress, ended } = await replacement(300)
   await at.mesh.until(
     'half is done',

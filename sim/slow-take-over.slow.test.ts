@@ -70,7 +70,7 @@ describe.each([1, 3, 4, 6])('seed %d: the head is lost, and slow links are all t
     on.sound()
   }
 
-  test('every link is slow', async () => {
+  test('every link is slow', { tags: 'night' }, async () => {
     const on = await stage(seed, 5)
     on.mesh.network.fate = () => 350
     await takeOver(on)
@@ -118,7 +118,9 @@ test('the only good link leads to a peer that cannot keep', async () => {
   on.sound()
 })
 
-test('a host that cannot keep, with a good link to one replica only, does not write to that disk alone', async () => {
+test('a host that cannot keep, with a good link to one replica only, does not write to that disk alone', {
+  tags: 'night',
+}, async () => {
   const on = await new Stage(1, 4, threeCopies, {}, (id) => ({ canKeep: id !== nameOf(4) })).begin()
   spread(on, 'aaba', 170)
   on.mesh.network.cut(nameOf(4), nameOf(2))
@@ -178,7 +180,7 @@ test('a lossy peer returns: terms are rare, and journals keep their fast replica
   expect(allTerms / seeds).toBeLessThanOrEqual(1)
 })
 
-test('round trips of 1.4 s need longer time-outs', async () => {
+test('round trips of 1.4 s need longer time-outs', { tags: 'night' }, async () => {
   // As in docs/reference/options-and-errors.md.
   const on = await stage(1, 5, threeCopies, {
     membership: {

@@ -118,7 +118,9 @@ test.each([
   },
 )
 
-test('workers that have only been read so far count, so the next ones begin on other peers', async () => {
+test('workers that have only been read so far count, so the next ones begin on other peers', {
+  tags: 'night',
+}, async () => {
   await start(4, { types: [Reader, Other] })
   for (const name of EIGHT) {
     await at.mesh.await(send(name, 'look'))
@@ -246,7 +248,9 @@ test('the workers of a killed peer spread over the others, and two come back at 
   ])
 })
 
-test('after a rolling restart, computing workers are two on each peer again, and have repeated no step', async () => {
+test('after a rolling restart, computing workers are two on each peer again, and have repeated no step', {
+  tags: 'night',
+}, async () => {
   await start(4)
   for (const name of EIGHT) watch(send(name, 'train', 60, 1000))
   await at.mesh.clock.run(3000)

@@ -189,7 +189,9 @@ test('[waiting-load-is-asked]: the callers of a stuck load are refused, and the 
   expect(sizes).toEqual([2, 1])
 })
 
-test('[heavy-states-load-in-turn]: an actor whose weight is in its alarms counts as heavy', async () => {
+test('[heavy-states-load-in-turn]: an actor whose weight is in its alarms counts as heavy', {
+  tags: 'night',
+}, async () => {
   const { call, warnings } = await stage()
   for (let n = 0; n < 20; n++) await call('a', 'remind', `${n}`, text(60))
   expect(warnings()).toMatchObject([{ code: 'STATE_FILLS' }])

@@ -138,12 +138,16 @@ test.each([
   expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 1)
 })
 
-sweep([1, 3])('[deeper-work-gets-a-worker]: nested controllers fill the pools of %d peers', async (peers) => {
-  await start(peers)
-  const names = namesOf('c', 6 * peers)
-  expect(await finish(names.map((name) => call(name, 'control', [4])))).toEqual(names.map(() => 16))
-  expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 4)
-})
+test.each([1, 3])(
+  '[deeper-work-gets-a-worker]: nested controllers fill the pools of %d peers',
+  { tags: 'night' },
+  async (peers) => {
+    await start(peers)
+    const names = namesOf('c', 6 * peers)
+    expect(await finish(names.map((name) => call(name, 'control', [4])))).toEqual(names.map(() => 16))
+    expect(mostThreads).toBeLessThanOrEqual(2 * SIZE + 4)
+  },
+)
 
 test('[deeper-work-gets-a-worker]: actors that were started as workers become controllers', async () => {
   await start()
@@ -287,7 +291,9 @@ test('more actors are watched than there are workers, and the pool comes to rest
   expect(made).toBe(before)
 })
 
-test('peers crash and leave while calls wait for workers: each runs once, and no room is lost', async () => {
+test('peers crash and leave while calls wait for workers: each runs once, and no room is lost', {
+  tags: 'night',
+}, async () => {
   await start(3)
   const names = namesOf('busy', 8 * SIZE)
   const answers = new Map<string, number>()

@@ -55,7 +55,9 @@ test.each([
   await expect(stepsOf(store, await logOf(store, [Uint8Array.of(1)]))).rejects.toThrow('too much memory')
 })
 
-test('the largest and the smallest blocks are read, however well they compress, a few megabytes at a time', async () => {
+test('the largest and the smallest blocks are read, however well they compress, a few megabytes at a time', {
+  tags: 'night',
+}, async () => {
   const store = newStore()
   const large = Array<Uint8Array>(3).fill(new Uint8Array(MAX_BLOCK_BYTES))
   expect(await stepsOf(store, await logOf(store, large))).toEqual([1, 1, 1])
@@ -63,7 +65,9 @@ test('the largest and the smallest blocks are read, however well they compress, 
   expect((await stepsOf(store, await logOf(store, small))).reduce((sum, step) => sum + step)).toBe(40_000)
 })
 
-test('a catalog of a day, and the page of an actor that is in every block, are read', async () => {
+test('a catalog of a day, and the page of an actor that is in every block, are read', {
+  tags: 'night',
+}, async () => {
   const store = newStore()
   const frames = Array.from({ length: 43_200 }, (_, n): StoredFrame => {
     return [[`logs/${KEY}/${n}-${'0'.repeat(16)}`, 0, 100, randomBytes(16)], n + 1, n]

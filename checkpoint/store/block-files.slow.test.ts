@@ -379,7 +379,7 @@ describe('[large-blocks-written-once]: a log with large blocks', () => {
     }
   })
 
-  it('outgrows its tables, and can still be read, recovered and repaired', async () => {
+  it('outgrows its tables, and can still be read, recovered and repaired', { tags: 'night' }, async () => {
     const { both, replica, log, proofs, add } = await pair()
     await add(1, LARGE)
     for (const count of [1000, 23, 3000, 100]) await add(count, 10)

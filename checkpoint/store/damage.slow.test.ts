@@ -14,7 +14,6 @@ import {
 } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { sweep } from '../../test/sweep.ts'
 import type { LogKey } from '../mesh-types.ts'
 import { HardStateJournal } from './hard-state-journal.ts'
 import { HypercoreLogs } from './hypercore-logs.ts'
@@ -403,8 +402,9 @@ describe('damage while the store is open', () => {
     await store.close()
   })
 
-  sweep(['sst', 'blob'])(
+  it.each(['sst', 'blob'])(
     '[salvage-keeps-length]: in a %s that stops a compaction costs no more than that',
+    { tags: 'night' },
     async (kind) => {
       const { directory, store, proofs, log } = await rotten(kind)
       const heard = vi.fn()
@@ -431,7 +431,7 @@ describe('damage while the store is open', () => {
     },
   )
 
-  it('in a table that is lost as a whole is repaired, too', async () => {
+  it('in a table that is lost as a whole is repaired, too', { tags: 'night' }, async () => {
     const { directory, store, proofs, log } = await rotten('sst')
     await DAMAGES.zeroed(await fileOf(directory, 'sst'))
     expect(await repair(store, proofs)).toEqual([log])

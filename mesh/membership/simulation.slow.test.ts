@@ -99,7 +99,9 @@ test('a machine that loses power takes the probe path', () => {
   }
 })
 
-test('nobody dies of stalls up to 700 ms, of a third of all event loops every second', () => {
+test('nobody dies of stalls up to 700 ms, of a third of all event loops every second', {
+  tags: 'night',
+}, () => {
   for (const size of [5, 20]) {
     for (const seed of seeds(size === 5 ? 20 : 5)) {
       const network = TestNetwork.of({ seed }, size)
@@ -115,7 +117,7 @@ test('nobody dies of stalls up to 700 ms, of a third of all event loops every se
   }
 })
 
-test('one machine whose event loop is hardly there does not bring the others down', () => {
+test('one machine whose event loop is hardly there does not bring the others down', { tags: 'night' }, () => {
   for (const seed of seeds(20)) {
     const network = TestNetwork.of({ seed }, 5)
     const sick = network.peer(0)
@@ -227,7 +229,7 @@ test('messages per peer do not grow with the mesh', { tags: 'night' }, () => {
   expect(kill(100)).toBeLessThan(kill(10) + 15) // Everybody sees it at once; a few say so.
 })
 
-test('any mischief, then peace: all agree, and no boot that ended came back', () => {
+test('any mischief, then peace: all agree, and no boot that ended came back', { tags: 'night' }, () => {
   for (const seed of seeds(300)) {
     const size = 3 + (seed % 5)
     const network = TestNetwork.of({ seed, loss: seed % 3 === 0 ? 0.1 : 0 }, size)

@@ -24,7 +24,9 @@ sweep(TRANSFERS, 3)('a transfer is not taken for a failure: %s', async (transfer
   expect(await problemsOf({ transfers: [transfer] })).toEqual([])
 })
 
-test('[transfer-renews-lease] an argument and a result may take longer than the default time limit', async () => {
+test('[transfer-renews-lease] an argument and a result may take longer than the default time limit', {
+  tags: 'night',
+}, async () => {
   expect(
     await problemsOf({ transfers: ['argument', 'result'], bytesPerSecond: 125_000, bytes: 5e6 }),
   ).toEqual([])
@@ -36,15 +38,17 @@ test('a call may wait longer than the default time limit for a new owner that is
   expect(await problemsOf({ transfers: ['new owner'], bytesPerSecond: 125_000, bytes: 5e6 })).toEqual([])
 })
 
-test('attached processes learn the lag of their holder', async () => {
+test('attached processes learn the lag of their holder', { tags: 'night' }, async () => {
   expect(await problemsOf({ transfers: ['result', 'change'], hasProcesses: true })).toEqual([])
 })
 
-test('[spare-waits-on-slow-uplink] a change of 6 MB is answered after the time of one copy', async () => {
+test('[spare-waits-on-slow-uplink] a change of 6 MB is answered after the time of one copy', {
+  tags: 'night',
+}, async () => {
   expect(await problemsOf({ peers: 3, transfers: ['change'], bytesPerSecond: 5e5, bytes: 6e6 })).toEqual([])
 })
 
-test.each(['kill', 'cut', 'freeze', 'reset'] as const)(
+sweep(['kill', 'cut', 'freeze', 'reset'] as const, 2)(
   'a real failure in the middle of a transfer is noticed in the usual time: %s',
   async (failure) => {
     expect(await problemsOf({ failure })).toEqual([])

@@ -338,7 +338,9 @@ test('[mark-before-read]: a change that is not yet durable at the mark is in the
   expect(await mesh.await(Promise.all([seen, written]))).toEqual([[1, 7], undefined])
 })
 
-test('[one-function-per-claim]: a transaction reads no mix of two versions of an index', async () => {
+test('[one-function-per-claim]: a transaction reads no mix of two versions of an index', {
+  tags: 'night',
+}, async () => {
   const [mesh, table] = [runtimeMesh(), new MemoryTable()]
   const { runtime: old } = await mesh.add('a', [Row], { rows: table })
   const rows = Array.from({ length: 1500 }, (_, n) => `${n}`) // Fewer would get their new rows before the index serves.

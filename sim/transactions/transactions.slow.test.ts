@@ -25,7 +25,7 @@ test('in seed 444, a live query over a quarantined read can be begun again after
   expect((await runTransactions(444, {}, false)).problems).toEqual([])
 })
 
-test('a seed of transactions runs in the same way again', async () => {
+test('a seed of transactions runs in the same way again', { tags: 'night' }, async () => {
   expect(await runTransactions(13)).toEqual(await runTransactions(13))
 })
 

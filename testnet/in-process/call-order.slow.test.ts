@@ -3,7 +3,6 @@
 import { expect, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
-import { sweep } from '../../test/sweep.ts'
 import { everyCrash } from './index.ts'
 
 const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
@@ -76,8 +75,9 @@ test('[write-awaits-unrecorded]: a read of a caller without the class does not s
   })
 })
 
-sweep(['deposit', 'depositAtomically', 'depositAndTell'] as const)(
+test.each(['deposit', 'depositAtomically', 'depositAndTell'] as const)(
   '[earlier-answers-go-first]: writes that have thrown or changed nothing stay before %s',
+  { tags: 'night' },
   async (method) => {
     await everyCrash({ actors }, async (mesh) => {
       const account = mesh.actor(Account, 'ada')

@@ -251,6 +251,7 @@ test.each(STARTS)('%s: its retry goes on from its checkpoint, with new calls and
 
 test.each(STARTS.slice(0, -1).flatMap((how) => ['1 minute', '30 days'].map((time) => [how, time] as const)))(
   '%s: so does its dead letter, after %s',
+  { tags: 'night' },
   async (how, time) => {
     const { mesh, job, start, expectDone } = await stage()
     throwTimes(2)
@@ -275,6 +276,7 @@ test('the repeat of a keyed call that has thrown goes on from its checkpoint', a
 
 test.each(STARTS.slice(0, -1))(
   '%s: it becomes one dead letter if a release lacks its method',
+  { tags: 'night' },
   async (how) => {
     const { mesh, start, crash, expectDone } = await stage()
     const held = holdAt(2)

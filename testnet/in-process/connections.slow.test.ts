@@ -294,7 +294,9 @@ test('a restart keeps connections, and a deletion or a restore ends them', async
   }
 })
 
-test('a flood waits at its sender, and delays no other connection [connections-take-turns]', async () => {
+test('a flood waits at its sender, and delays no other connection [connections-take-turns]', {
+  tags: 'night',
+}, async () => {
   const { mesh, room } = await begin({ peers: 1 })
   const [ada, bo] = [room.connect({ user: 'ada' }), room.connect({ user: 'bo' })]
   await Promise.all([ada.opened, bo.opened])

@@ -344,7 +344,7 @@ test.each([false, true])(
   },
 )
 
-test('[sends-in-order]: unavailable targets hold up no other send', async () => {
+test('[sends-in-order]: unavailable targets hold up no other send', { tags: 'night' }, async () => {
   const { mesh, order, sent } = await stage()
   for (let n = 0; n < 100; n++) await order.tell(`down${n}`, 'ada')
   await order.tell('main', 'ada')

@@ -243,18 +243,22 @@ sweep(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'crashes
   },
 )
 
-sweep([0, 5000])('a state is read without the records of other actors, after %i ms of rest', async (ms) => {
-  const { mesh, ada, peerOf } = await stage()
-  await ada.move(ADDRESS)
-  await mesh.advance(ms)
-  for (let n = 0; n < 100; n++) await mesh.actor(Customer, `${n}`).move('Baker Street')
-  for (const peer of mesh.peers) {
-    await mesh.peer(peer).admin.actors.state(Customer, 'ada') // makes the inventory
-    const read = vi.spyOn(peerOf(peer).store, 'read')
-    expect(await mesh.peer(peer).admin.actors.state(Customer, 'ada')).toMatchObject({
-      state: { address: ADDRESS },
-      notes: [],
-    })
-    expect(read.mock.calls.reduce((sum, [, from, to]) => sum + to - from, 0)).toBeLessThan(10)
-  }
-})
+test.each([0, 5000])(
+  'a state is read without the records of other actors, after %i ms of rest',
+  { tags: 'night' },
+  async (ms) => {
+    const { mesh, ada, peerOf } = await stage()
+    await ada.move(ADDRESS)
+    await mesh.advance(ms)
+    for (let n = 0; n < 100; n++) await mesh.actor(Customer, `${n}`).move('Baker Street')
+    for (const peer of mesh.peers) {
+      await mesh.peer(peer).admin.actors.state(Customer, 'ada') // makes the inventory
+      const read = vi.spyOn(peerOf(peer).store, 'read')
+      expect(await mesh.peer(peer).admin.actors.state(Customer, 'ada')).toMatchObject({
+        state: { address: ADDRESS },
+        notes: [],
+      })
+      expect(read.mock.calls.reduce((sum, [, from, to]) => sum + to - from, 0)).toBeLessThan(10)
+    }
+  },
+)

@@ -102,7 +102,7 @@ async function balances(mesh: TestMesh): Promise<number[]> {
   return [await mesh.actor(Account, 'ada').cents(), await mesh.actor(Account, 'shop').cents()]
 }
 
-test('a call is finished if its caller crashes with its host', async () => {
+test('a call is finished if its caller crashes with its host', { tags: 'night' }, async () => {
   const transferring = (options: CallOptions, onError?: () => void) =>
     everyCrash({ actors: { Account }, only: (crash) => crash.endsWith('with caller') }, async (mesh) => {
       await mesh.actor(Account, 'ada').with(options).transfer('shop').catch(onError)

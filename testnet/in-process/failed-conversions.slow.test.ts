@@ -162,8 +162,9 @@ sweep(
   },
 )
 
-sweep([3, 300])(
+test.each([3, 300])(
   '[conversion-claims-values]: nor a value of the last second, if a host crashes %d ms into the calls',
+  { tags: 'night' },
   async (ms) => {
     const { mesh, call, emails } = await stage(3, {})
     const pairs = Array.from({ length: 4 }, (_, n) => [`A${n}`, `a${n}`])

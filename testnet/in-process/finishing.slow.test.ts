@@ -201,8 +201,9 @@ test('it finds them also after later calls of its actor', { tags: 'night' }, asy
   expect(await books(mesh)).toEqual(['paid,paid', 'paid,paid', 'paid,paid'])
 })
 
-sweep([false, true])(
+test.each([false, true])(
   'so does the retry of a workflow whose step was interrupted: after later calls %s',
+  { tags: 'night' },
   async (hasLaterCalls) => {
     const { mesh } = await hangingIn('step', 2, false, 'workflow')
     await mesh.advance('2 minutes')

@@ -7,6 +7,7 @@ import type { Change } from '../../node/api/indexes.ts'
 import { PastLogs } from '../../node/modules/past/index.ts'
 import { Background } from '../../node/scheduling/background.ts'
 import { cursorOf, textOfCursor } from '../../node/test-support/formats-of-modules.ts'
+import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 import { runtimeMesh } from './test-support/runtime-mesh.ts'
 
@@ -45,6 +46,7 @@ async function stage(): Promise<TestMesh> {
 
 test.each([1, 3])(
   '[scan-is-awaited]: with %i peers, a scan is no background work, and can be resumed',
+  { tags: 'night' },
   async (peers) => {
     const mesh = await createTestMesh({ peers, actors: { Account } })
     onTestFinished(() => mesh.close())
@@ -123,22 +125,20 @@ describe.each(['shards', 'journals'])('[finite-pass-keeps-cut], [finite-pass-nam
     },
   }
 
-  test.each(Object.entries(FAULTS))(
-    'through %s, no actor comes twice, and no later one',
-    async (_, fault) => {
-      const mesh = await stage()
-      const { names, cursor } = await pass(mesh, await start(mesh), async () => {
-        await setAll(mesh, ['later'], 1)
-        await fault(mesh)
-        await mesh.advance('10 seconds')
-      })
-      expect(names).toEqual(NAMES)
-      expect((await pass(mesh, cursor)).names).toContain('later')
-    },
-  )
+  sweep(Object.entries(FAULTS), 2)('through %s, no actor comes twice, and no later one', async (_, fault) => {
+    const mesh = await stage()
+    const { names, cursor } = await pass(mesh, await start(mesh), async () => {
+      await setAll(mesh, ['later'], 1)
+      await fault(mesh)
+      await mesh.advance('10 seconds')
+    })
+    expect(names).toEqual(NAMES)
+    expect((await pass(mesh, cursor)).names).toContain('later')
+  })
 
   test.each([true, false])(
     'the next pass has what has changed meanwhile. Retained logs: %s',
+    { tags: 'night' },
     async (isRetained) => {
       const mesh = await stage()
       const scan = vi.spyOn(PastLogs.prototype, 'scan')

@@ -47,14 +47,18 @@ async function begin(options: TestMeshOptions = {}) {
   }
 }
 
-test.each([30, 300])('most of %i new rooms begin at their gateways, and stay', async (count) => {
-  const { connect, talk, localShare } = await begin()
-  const sockets: ActorSocket[] = []
-  for (const name of namesOf(count)) sockets.push(await connect(Board, name))
-  await talk(sockets, 10)
-  expect(localShare(Board, namesOf(count))).toBeGreaterThan(0.8)
-  expect(sockets.filter(({ live }) => !live)).toEqual([])
-})
+test.each([30, 300])(
+  'most of %i new rooms begin at their gateways, and stay',
+  { tags: 'night' },
+  async (count) => {
+    const { connect, talk, localShare } = await begin()
+    const sockets: ActorSocket[] = []
+    for (const name of namesOf(count)) sockets.push(await connect(Board, name))
+    await talk(sockets, 10)
+    expect(localShare(Board, namesOf(count))).toBeGreaterThan(0.8)
+    expect(sockets.filter(({ live }) => !live)).toEqual([])
+  },
+)
 
 test('most rooms that a call has made move before their first socket opens', async () => {
   const { mesh, connect, localShare } = await begin()

@@ -381,27 +381,31 @@ describe('the change feed', () => {
   test.each([
     ['share shards', Plain],
     ['have shards of their own', Dedicated],
-  ])('[cursor-expires]: never if it has missed no deletion of actors that %s', async (_, Ticket) => {
-    const { mesh, node, set } = await stage(4, { Ticket })
-    const forgotten = () =>
-      (mesh.peer(0) as PeerNode).peer.driver.registry!.shards.types.get('Ticket')!.forgotten
-    let { cursor } = (await changes(mesh)).at(-1)!
-    for (const name of ['t0', 't1', 't2']) {
-      const [stale, before] = [cursor, forgotten()]
-      await set(name, { at: 7 })
-      await node.deleteActor('Ticket', name)
-      cursor = (await changes(mesh, cursor)).at(-1)!.cursor
-      await mesh.deploy() // The tombstone moves, and is copied.
-      await node.admin.actors.erase()
-      const { cursor: later } = (await changes(mesh)).at(-1)!
-      await mesh.advance('3 days')
-      await node.admin.actors.erase()
-      expect(forgotten()).not.toEqual(before)
-      expect([await changes(mesh, cursor), await changes(mesh, later)]).toEqual([[], []])
-      await expect(changes(mesh, stale)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
-    }
-    expect(forgotten()!.length).toBeLessThan(3)
-  })
+  ])(
+    '[cursor-expires]: never if it has missed no deletion of actors that %s',
+    { tags: 'night' },
+    async (_, Ticket) => {
+      const { mesh, node, set } = await stage(4, { Ticket })
+      const forgotten = () =>
+        (mesh.peer(0) as PeerNode).peer.driver.registry!.shards.types.get('Ticket')!.forgotten
+      let { cursor } = (await changes(mesh)).at(-1)!
+      for (const name of ['t0', 't1', 't2']) {
+        const [stale, before] = [cursor, forgotten()]
+        await set(name, { at: 7 })
+        await node.deleteActor('Ticket', name)
+        cursor = (await changes(mesh, cursor)).at(-1)!.cursor
+        await mesh.deploy() // The tombstone moves, and is copied.
+        await node.admin.actors.erase()
+        const { cursor: later } = (await changes(mesh)).at(-1)!
+        await mesh.advance('3 days')
+        await node.admin.actors.erase()
+        expect(forgotten()).not.toEqual(before)
+        expect([await changes(mesh, cursor), await changes(mesh, later)]).toEqual([[], []])
+        await expect(changes(mesh, stale)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
+      }
+      expect(forgotten()!.length).toBeLessThan(3)
+    },
+  )
 
   test('[cursor-expires]: when the type is deleted as a whole', async () => {
     const { mesh, node } = await stage(2, { Ticket: Plain })
@@ -412,7 +416,9 @@ describe('the change feed', () => {
     await expect(changes(mesh, cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' })
   })
 
-  test('loads each large state once, and only when its reader is nearly there', async () => {
+  test('loads each large state once, and only when its reader is nearly there', {
+    tags: 'night',
+  }, async () => {
     const { mesh, node, set } = await stage(0, { Ticket: Plain }, 1)
     const all = ['a', 'b', 'c', 'd', 'e']
     for (const name of all) await set(name, { text: 'x'.repeat(2_200_000) })

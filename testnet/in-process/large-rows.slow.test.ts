@@ -39,7 +39,9 @@ async function stage() {
   return { of, note, writeAll, words: mesh.node.index(Note, 'words') }
 }
 
-test('[write-has-few-bytes], [entries-in-pieces]: rows come, change and go one large actor at a time', async () => {
+test('[write-has-few-bytes], [entries-in-pieces]: rows come, change and go one large actor at a time', {
+  tags: 'night',
+}, async () => {
   const { writeAll, words } = await stage()
   const [get, write] = [vi.spyOn(MemoryTable.prototype, 'get'), vi.spyOn(MemoryTable.prototype, 'write')]
   for (const [value, rows] of [

@@ -129,7 +129,7 @@ describe.for([
     expect(await sink.taken()).toEqual([digest])
   })
 
-  test('a send and its dead letter outlast their call', async () => {
+  test('a send and its dead letter outlast their call', { tags: 'night' }, async () => {
     const { mesh, caller } = await stage(where)
     world.isBroken = true
     await caller.actor(Source, 'one').passBySend(bytes)
@@ -142,7 +142,9 @@ describe.for([
     expect(await caller.actor(Sink, 'one').taken()).toEqual([digest, digest])
   })
 
-  test('a transaction, a write that nobody awaits, and a constructor get their bytes', async () => {
+  test('a transaction, a write that nobody awaits, and a constructor get their bytes', {
+    tags: 'night',
+  }, async () => {
     const { mesh, caller } = await stage(where)
     expect(digestOf(await caller.actor(Source, 'one').passTogether(bytes))).toBe(digest)
     await caller.actor(Source, 'one').passUnawaited(bytes)

@@ -250,7 +250,7 @@ test('a method gets results of its own, which it may change, and reads the key-v
   expect(values).toEqual(['3,3 undefined', '3,3 hello'])
 })
 
-test('several prefixes and counts are inputs like any query', async () => {
+test('several prefixes and counts are inputs like any query', { tags: 'night' }, async () => {
   const { mesh, see, probe } = await begin()
   const { values } = await see(
     probe(async ({ index }) => {

@@ -74,7 +74,9 @@ test('a change runs the functions that have read what it changes once, and the o
   expect(await fans.get(['ada', 3])).toMatchObject({ value: 'tea' })
 })
 
-test('[kept-entries-fit-state]: the rows are those of the state, however that has changed', async () => {
+test('[kept-entries-fit-state]: the rows are those of the state, however that has changed', {
+  tags: 'night',
+}, async () => {
   const { node, Article, fans } = await stage()
   await node.actor(Article, 'other').alias(['taken'])
   let runs = 0

@@ -242,7 +242,9 @@ test('a schema judges each result, and migrate can change the arguments of the c
   await expect(call('x', 'owner')).rejects.toThrow('It has got the stored arguments')
 })
 
-test('[one-function-per-claim], [shards-follow-unique-index]: no value is taken twice while a unique index changes', async () => {
+test('[one-function-per-claim], [shards-follow-unique-index]: no value is taken twice while a unique index changes', {
+  tags: 'night',
+}, async () => {
   class Lowered extends First {
     static override readonly indexes = {
       email: unique((s: { email: string }) => s.email.toLowerCase(), { version: 1 }),
@@ -344,7 +346,9 @@ test('a migration ends for a type whose first actor has come long after its shar
   expect(await ended).toBe('ok')
 })
 
-test('[one-function-per-claim]: a claim waits for the last row of a large index', async () => {
+test('[one-function-per-claim]: a claim waits for the last row of a large index', {
+  tags: 'night',
+}, async () => {
   class Lowered extends First {
     static override readonly indexes = {
       email: unique((s: { email: string }) => s.email.toLowerCase(), { version: 1 }),

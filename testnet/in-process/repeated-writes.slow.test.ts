@@ -181,7 +181,9 @@ test.each(['send', 'step'])(
   },
 )
 
-test('a retry that resumes a paused call needs no force, unless the trail is gone', async () => {
+test('a retry that resumes a paused call needs no force, unless the trail is gone', {
+  tags: 'night',
+}, async () => {
   const { mesh, order, letters, retry, debits } = await meshOf()
   const { release } = hold()
   await order.send.payAndAsk()

@@ -53,7 +53,7 @@ async function balances(mesh: Awaited<ReturnType<typeof start>>): Promise<number
   return Promise.all(['ada', 'shop'].map((name) => mesh.actor(Account, name).add(0)))
 }
 
-test('after a crash, the calls below a step keep their IDs', async () => {
+test('after a crash, the calls below a step keep their IDs', { tags: 'night' }, async () => {
   work = transfer
   await everyCrash(options, async (mesh) => {
     await mesh.actor(Account, 'ada').begin('step')

@@ -140,6 +140,7 @@ test.each([
 
 test.each([null, {}])(
   'a field whose object the older class has set to %j gets its initial value again',
+  { tags: 'night' },
   async (tax) => {
     const Old = plain(older)
     expect(

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest'
 import { Actor, type Workflow } from '../../node/index.ts'
-import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, everyCrash } from './index.ts'
 
 class Shop extends Actor {
@@ -129,8 +128,9 @@ test('a method that throws or only reads deletes nothing', async () => {
   expect(await cart.add('tea')).toBe(2)
 })
 
-sweep(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
+test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
   'wherever its host crashes, %s deletes the actor and delivers its send once',
+  { tags: 'night' },
   async (how) => {
     await everyCrash(options, async (mesh) => {
       const cart = mesh.actor(Cart, 'ada')

@@ -321,6 +321,7 @@ test.each([
   ['echo', [expect.stringContaining('ended before all calls, sends and alarms')]],
 ] as const)(
   '[advance-terminates]: an actor that is busy for ever does not keep advance and close from ending: %s',
+  { tags: 'night' },
   async (method, warnings) => {
     const log: string[] = []
     await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
@@ -337,6 +338,7 @@ test.each([
   ['wait for most of their interval', 3, (diary: ActorRef<Diary>) => diary.waitEvery(1000)],
 ])(
   '[advance-terminates]: repeating alarms that %s leave no quiet moment, and need none',
+  { tags: 'night' },
   async (what, count, begin) => {
     const log: string[] = []
     await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })

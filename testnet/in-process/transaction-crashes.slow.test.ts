@@ -79,7 +79,9 @@ test('a function with a key takes effect once, although its lost caller repeats 
   expect(crashes).toContainEqual(expect.stringContaining('the host of mesh:receipts'))
 })
 
-test('random names and values are harmless, and a lost call is not half done', async () => {
+test('random names and values are harmless, and a lost call is not half done', {
+  tags: 'night',
+}, async () => {
   const only = (crash: string) => crash.startsWith('before')
   const crashes = await everyCrash({ ...options, only }, async (mesh) => {
     await mesh.actor(Account, 'ada').openChild()

@@ -17,7 +17,12 @@ class Desk extends Actor {
 
 async function closedDesk() {
   opening = Promise.withResolvers()
-  const mesh = await createTestMesh({ actors: { Desk }, peers: [{}, { host: false, keep: false }], patienceMs: 10, log: () => {} })
+  const mesh = await createTestMesh({
+    actors: { Desk },
+    peers: [{}, { host: false, keep: false }],
+    patienceMs: 10,
+    log: () => {},
+  })
   onTestFinished(() => mesh.close())
   const desk = mesh.peer(1).actor(Desk, 'a')
   await desk.prepare()
@@ -47,13 +52,17 @@ test('[users-take-turns]: each in its own order, with and without keys', async (
 test.each([
   [1, expect.any(Number)],
   [600, 'OVERLOADED'],
-])('a newcomer is refused only behind a crowd: 600 late calls of %i users', async (users, answer) => {
-  const { mesh, serve } = await closedDesk()
-  const late = Array.from({ length: 600 }, (_, n) => serve({ keyOwner: `${n % users}` }))
-  await mesh.advance(7000)
-  const newcomer = serve({ keyOwner: 'ada' })
-  await mesh.advance(100)
-  opening.resolve()
-  expect(await newcomer).toEqual(answer)
-  await Promise.all(late)
-})
+])(
+  'a newcomer is refused only behind a crowd: 600 late calls of %i users',
+  { tags: 'night' },
+  async (users, answer) => {
+    const { mesh, serve } = await closedDesk()
+    const late = Array.from({ length: 600 }, (_, n) => serve({ keyOwner: `${n % users}` }))
+    await mesh.advance(7000)
+    const newcomer = serve({ keyOwner: 'ada' })
+    await mesh.advance(100)
+    opening.resolve()
+    expect(await newcomer).toEqual(answer)
+    await Promise.all(late)
+  },
+)

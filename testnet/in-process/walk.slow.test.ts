@@ -6,7 +6,6 @@ import type { Change } from '../../node/api/indexes.ts'
 import { PastLogs } from '../../node/modules/past/index.ts'
 import { BootRequests, NameLists } from '../../node/modules/queries/index.ts'
 import { sleep } from '../../node/ports/timing.ts'
-import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 import { RuntimeMesh, runtimeMesh } from './test-support/runtime-mesh.ts'
 
@@ -95,7 +94,9 @@ test('a walk that is resumed after a deployment also brings what has changed beh
   expect(await read(mesh, copy, rest.at(-1)!.cursor)).toEqual([])
 })
 
-test('a consumer that resumes after every few changes gets each actor once, and has the names listed once', async () => {
+test('a consumer that resumes after every few changes gets each actor once, and has the names listed once', {
+  tags: 'night',
+}, async () => {
   const mesh = await stage()
   const requests = spyOnRequests()
   const names: string[] = []
@@ -206,7 +207,7 @@ describe('a type with more names than a page', () => {
     return { mesh, runtime, writeAll, coolDown, pass }
   }
 
-  test('is read by one roster, also by a consumer that resumes', async () => {
+  test('is read by one roster, also by a consumer that resumes', { tags: 'night' }, async () => {
     const { pass } = await stagePages()
     const requests = spyOnRequests()
     const all: string[] = []
@@ -219,14 +220,17 @@ describe('a type with more names than a page', () => {
     expect(requests().filter((kind) => kind === 'shardNames')).toHaveLength(3)
   })
 
-  test('[walk-lists-first]: has no later actor whose journal has joined the inventory on disk', async () => {
+  test('[walk-lists-first]: has no later actor whose journal has joined the inventory on disk', {
+    tags: 'night',
+  }, async () => {
     const { writeAll, coolDown, pass } = await stagePages()
     const { names } = await pass(undefined, undefined, () => writeAll(LATER).then(coolDown))
     expect(names).toEqual(NAMES)
   })
 
-  sweep([true, false])(
+  test.each([true, false])(
     '[list-misses-no-name]: outlasts the segments of its roster. Retained logs: %s',
+    { tags: 'night' },
     async (isRetained) => {
       const { mesh, runtime, writeAll, coolDown, pass } = await stagePages()
       using open = vi.spyOn(PastLogs.prototype, 'open')

@@ -234,7 +234,7 @@ test('a journal that is shorter than its registry says is an error', async () =>
   )
 })
 
-test('a file that is cut or changed anywhere is refused', async () => {
+test('a file that is cut or changed anywhere is refused', { tags: 'night' }, async () => {
   const [whole, file] = [withLines([snapshot('A/one', { n: 1 }), delta(2)]), newFile()]
   expect((await converted(whole)).states).toEqual({ 'A/one': { n: 1 } })
   for (let at = 20; at < whole.length; at += 3)

@@ -154,7 +154,7 @@ test('a state of many parts is read back, and its next change is a delta', async
   expect(await mesh.await(mesh.node(left).runtime.ref(Sleeper, 'x').length())).toBe(size)
 })
 
-test('random calls around passivations: each takes effect once, in order', async () => {
+test('random calls around passivations: each takes effect once, in order', { tags: 'night' }, async () => {
   for (let seed = 1; seed <= 30; seed++) {
     const mesh = await peers('abc', seed)
     const refs = ['a', 'b', 'c'].map((name) => mesh.node(name).runtime.ref(Sleeper, 'x'))

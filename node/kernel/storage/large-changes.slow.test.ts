@@ -94,13 +94,16 @@ function countAppended(): { bytes: number } {
 
 const transfersAt = (mesh: KernelMesh, host: string) => mesh.node(host).runtime.host.transfers
 
-test('a change beyond 64 MiB is stored, and outlives its host', async () => {
+test('a change beyond 64 MiB is stored, and outlives its host', {
+  tags: 'night',
+  timeout: 180_000,
+}, async () => {
   const { mesh, host, model } = await stage(Model, 70 * MB)
   await mesh.await(model.change(['fill', 0, 7]))
   const digest = await mesh.await(model.digest())
   mesh.crash(host)
   expect(await mesh.await(model.digest())).toBe(digest)
-}, 180_000)
+})
 
 test('[bounded-bytes-ahead]: an actor in the same journal is answered during a large change', async () => {
   const { mesh, host, model } = await stage(Model, 20 * MB)

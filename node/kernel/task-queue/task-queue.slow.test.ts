@@ -112,7 +112,9 @@ describe('sends', () => {
     }
   })
 
-  test('a host that is cut off and comes back, and one that is fenced, deliver nothing twice', async () => {
+  test('a host that is cut off and comes back, and one that is fenced, deliver nothing twice', {
+    tags: 'night',
+  }, async () => {
     for (let seed = 1; seed <= 10; seed++) {
       const { mesh, sender, got, sent } = await stage('abcde', seed)
       await mesh.await(sender.send('x', '0', '1', '2'))
@@ -293,7 +295,9 @@ describe('alarms', () => {
     }
   })
 
-  test('[alarm-start-is-recorded]: the calls of its method take effect once, although the method runs again at the next owner', async () => {
+  test('[alarm-start-is-recorded]: the calls of its method take effect once, although the method runs again at the next owner', {
+    tags: 'night',
+  }, async () => {
     for (let seed = 1; seed <= 30; seed++) {
       const { mesh, sender, got } = await stage('abcd', seed)
       await mesh.await(sender.tell(500, 'x', 'told'))

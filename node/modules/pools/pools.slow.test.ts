@@ -163,6 +163,7 @@ describe('map', () => {
 
   test.each([true, false])(
     'throws if `work` waits for an actor that no peer can run (read: %s)',
+    { tags: 'night' },
     async (read) => {
       class Forgotten extends Actor {
         static readonly options = { methods: { one: { read: true } } }

@@ -55,7 +55,9 @@ test('actors sleep while they wait for a slot, keep their order, and give way wh
   expect(seen.posted).toEqual([0, ...upTo(60).slice(3)])
 })
 
-test('[note-only-defers]: a sleeper goes on after a restart, a move and a crash', async () => {
+test('[note-only-defers]: a sleeper goes on after a restart, a move and a crash', {
+  tags: 'night',
+}, async () => {
   const { mesh, runtime, seen, door, ticket, inTurn } = await stage('abc')
   await inTurn(120, (n) => ticket(n).announce(n))
   await mesh.await(runtime.restart('Ticket', '1', {}))
@@ -88,7 +90,9 @@ test('[waiting-workflow-stays-dormant]: a busy actor keeps no waiting runs, and 
   expect(seen.replays).toBeLessThan(280)
 })
 
-test('[bounded-slot-queues]: the steps beyond a full queue wait in their records, and all run', async () => {
+test('[bounded-slot-queues]: the steps beyond a full queue wait in their records, and all run', {
+  tags: 'night',
+}, async () => {
   const { mesh, seen, door, ticket, inTurn } = await stage()
   await inTurn(200, (n) => ticket(n).announce(n))
   await mesh.clock.run(100_000)

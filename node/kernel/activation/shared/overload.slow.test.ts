@@ -270,7 +270,9 @@ describe('the window of a caller', () => {
     expect(await kinds(flood)).toEqual(['answered'])
   })
 
-  test('[window-sheds-load]: a call that waits there can be aborted or run out of time, and later ones are refused', async () => {
+  test('[window-sheds-load]: a call that waits there can be aborted or run out of time, and later ones are refused', {
+    tags: 'night',
+  }, async () => {
     await start()
     await kinds([call('b', 'hot', 'grind', 0)])
     const flood = times(100, () => call('b', 'hot', 'hang', BALLAST))

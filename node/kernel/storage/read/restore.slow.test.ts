@@ -177,7 +177,9 @@ class Stage {
   }
 }
 
-test('[base-is-acknowledged] [base-is-in-last-fragment] at any moment, the journals that remain have each answered change once', async () => {
+test('[base-is-acknowledged] [base-is-in-last-fragment] at any moment, the journals that remain have each answered change once', {
+  tags: 'night',
+}, async () => {
   const often = [
     'change',
     'take',

@@ -93,7 +93,7 @@ describe('after a bad release is rolled back, its actors can be restored', () =>
     ['one peer that is killed', 'a', 'kill'],
     ['three peers', 'abc', 'leave'],
     ['three peers that are killed', 'abc', 'kill'],
-  ] as const)('%s', async (_, names, how) => {
+  ] as const)('%s', { tags: 'night' }, async (_, names, how) => {
     const { mesh, account, pay, centsAt, settle, runtime } = await stage(names)
     const deploy = async (type: typeof Account): Promise<void> => {
       for (const name of names) {

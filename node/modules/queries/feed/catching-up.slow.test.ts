@@ -176,6 +176,7 @@ test('[rows-are-of-newest-record]: a late acknowledgement in a rolled journal br
 
 test.each([3, 12])(
   'with %i hosts, a page asks only the owners of the states that have changed',
+  { tags: 'night' },
   async (hosts) => {
     const { mesh, others, at, stateAt, requestsOf } = await stage(hosts - 3)
     const read = () => mesh.await(stateAt(others[0]!))

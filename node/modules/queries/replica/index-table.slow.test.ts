@@ -115,7 +115,7 @@ describe('against the model', () => {
   const bounds = (most: number) =>
     fc.oneof(fc.constant({}), fc.record({ gt: partsOf(1, most) }), fc.record({ lte: partsOf(1, most) }))
 
-  test('the rows under several prefixes are merged, paged and counted', async () => {
+  test('the rows under several prefixes are merged, paged and counted', { tags: 'night' }, async () => {
     const prefixes = fc
       .constantFrom(0, 1, 1, 2)
       .chain((length) => fc.array(partsOf(length), { maxLength: 40, size: 'max' }))
@@ -143,7 +143,7 @@ describe('against the model', () => {
     )
   })
 
-  test('the values of the next part are counted, also after changes', async () => {
+  test('the values of the next part are counted, also after changes', { tags: 'night' }, async () => {
     await fc.assert(
       fc.property(
         actors,
