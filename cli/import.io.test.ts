@@ -1,4 +1,4 @@
-// `mesh import` against real nodes. testnet/in-process/import.test.ts has what an import does to one actor.
+// `mesh import` against real nodes. testnet/in-process/import.slow.test.ts has what an import does to one actor.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

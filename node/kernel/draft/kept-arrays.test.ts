@@ -1,4 +1,4 @@
-// When the checksums of kept arrays are compared. testnet/in-process/kept-parts.test.ts shows what an actor sees of that.
+// When the checksums of kept arrays are compared. testnet/in-process/kept-parts.slow.test.ts shows what an actor sees of that.
 
 import { expect, test } from 'vitest'
 import { KeptArrays } from './kept-arrays.ts'
