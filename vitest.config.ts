@@ -38,14 +38,24 @@ const ownProcess = {
   setupFiles: ['test/package-by-name.ts'],
 }
 
+/** The night files of these folders start no real peers, so they can share a process. */
+const SIMULATED_NIGHT = '{sim,testnet/in-process}/**/*.night.test.ts'
+
 const projects: ProjectConfig[] = [
   { name: 'quick', include: ['**/!(*.slow|*.io|*.real|*.night|*.alone).test.ts'], ...sharedProcess },
   { name: 'slow', include: ['**/*.slow.test.ts'], ...sharedProcess },
   // A new process takes longer to load and warm up a peer's code than most of these files take to run.
   { name: 'io', include: ['**/*.io.test.ts'], ...ownProcess, isolate: false },
   { name: 'real', include: ['**/*.real.test.ts'], ...ownProcess },
+  { name: 'night-sim', include: [SIMULATED_NIGHT], ...sharedProcess },
   // LangGraph's suite takes `describe` and `expect` from the globals.
-  { name: 'night', include: ['**/*.night.test.ts'], ...ownProcess, globals: true },
+  {
+    name: 'night',
+    include: ['**/*.night.test.ts'],
+    exclude: [SIMULATED_NIGHT],
+    ...ownProcess,
+    globals: true,
+  },
   { name: 'alone', include: ['**/*.alone.test.ts'], ...ownProcess, maxWorkers: 1 },
 ]
 

@@ -16,6 +16,7 @@ export const PARTS: readonly string[] = [
   ...inShards(2, tests('--project=slow')),
   tests('--project=io'),
   ...inShards(2, tests('--project=real')),
+  ...inShards(2, tests('--project=night-sim')),
   // The examples install the package with its documents. In shards of their own, they spare the others a repeat when a guide changes.
   ...inShards(2, tests('--project=night examples/')),
   ...inShards(5, tests("--project=night $(git ls-files '*.test.ts' ':!examples/')")),
