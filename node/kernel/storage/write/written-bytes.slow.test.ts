@@ -40,9 +40,7 @@ async function chatOf(bytes: number) {
   return { mesh, host, chat, written }
 }
 
-test('2,000 small changes beside 200 kB write less than 1 MB, and their long chain is read back', {
-  tags: 'night',
-}, async () => {
+test('2,000 small changes beside 200 kB write less than 1 MB, and their long chain is read back', async () => {
   const { mesh, host, chat, written } = await chatOf(200_000)
   for (let n = 1; n <= 2000; n++) await mesh.await(chat.token(n))
   expect(written.bytes).toBeGreaterThan(200_000)

@@ -261,7 +261,6 @@ async function outcomeOf(call: Promise<unknown>): Promise<unknown> {
 }
 
 test('[no-acknowledged-call-is-lost], [exactly-once-in-state], [atomic-calls]: random programs of calls with kills of hosts, heads and replicas give the answers and states of plain objects', {
-  tags: 'night',
   timeout: 300_000,
 }, async () => {
   const numRuns = Number(process.env['PROGRAMS'] ?? 12)

@@ -140,10 +140,7 @@ async function costs(hosts: number) {
   }
 }
 
-test('24 hosts on three machines cost about what three hosts cost', {
-  tags: 'night',
-  timeout: 120_000,
-}, async () => {
+test('24 hosts on three machines cost about what three hosts cost', { timeout: 120_000 }, async () => {
   const [few, many] = [await costs(3), await costs(24)]
   if (process.env['COSTS']) process.stdout.write(`${JSON.stringify({ few, many }, null, 2)}\n`)
   expect([few.writers, many.writers]).toEqual([3, 24])

@@ -52,7 +52,6 @@ const isTakeOver = (message: MeshMessage): boolean =>
   message.kind === 'pointer'
 
 test(`${STORMS} storms: the registry is taken over while candidates and replicas end between any two of its messages`, {
-  tags: 'night',
   timeout: 3_600_000,
 }, async () => {
   for (let seed = 1; seed <= STORMS; seed++) {
@@ -78,7 +77,6 @@ const isRecovery = (message: MeshMessage): boolean =>
 
 for (const power of [false, true])
   test(`${STORMS} storms: hosts are recovered while their replicas fall behind, end and come back, ${power ? 'with' : 'without'} power failures`, {
-    tags: 'night',
     timeout: 3_600_000,
   }, async () => {
     for (let seed = 1; seed <= STORMS; seed++) {
