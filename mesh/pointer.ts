@@ -11,6 +11,7 @@ import type { PeerId } from './ids.ts'
 import { invariant } from './invariant.ts'
 import { asSigned, continued, firstNamed } from './lineage.ts'
 import type { Ancestor, Pointer, StoreHardState } from './log-types.ts'
+import { OLDEST_VERSION } from './versions.ts'
 
 /** Positive if `a` is newer than `b`. Both must belong to one lineage. */
 export function comparePointers(a: Pointer, b: Pointer | undefined): number {
@@ -91,9 +92,10 @@ export class PointerStore {
 
   #write(pointer: Pointer, ancestors: readonly Ancestor[], then: () => void): void {
     this.#ancestors = this.#ancestors.concat(ancestors)
+    const mark = this.newest === undefined && { meshVersion: OLDEST_VERSION } // [mark-with-first-pointer]
     const write = { pointer, waiting: [then] }
     this.#writing = write
-    this.#env.persist({ pointer, ancestors }, () => {
+    this.#env.persist({ pointer, ancestors, ...mark }, () => {
       const before = this.#current
       if (comparePointers(pointer, before) > 0) {
         this.#current = pointer

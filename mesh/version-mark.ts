@@ -5,17 +5,17 @@
 //   `nextVersion`. Otherwise this peer could pass blocks of that version on to a release that misreads them.
 // - [mark-before-admission] A boot asks for admission only when its mark is on disk. A peer that joins after the rise is not
 //   waited for, and would otherwise store new blocks in a directory that an older release opens.
+// - [mark-with-first-pointer] A new store gets the mark OLDEST_VERSION together with its first pointer. Later, and it would pass for
+//   a store that waits for its upgrade. Earlier, and a refused join would leave a mark, which finalizes the next mesh it joins.
 
 import type { LogKey } from './ids.ts'
 import type { StoreHardState } from './log-types.ts'
 import type { MeshParts } from './parts.ts'
 import type { PeerEntry } from './registry/types.ts'
-import { knownVersion, OLDEST_VERSION } from './versions.ts'
+import { FIRST_VERSION, knownVersion, OLDEST_VERSION } from './versions.ts'
 
 export class VersionMark {
   readonly #parts: MeshParts
-  /** The store has been in no mesh, so its mark is no sign that this mesh was upgraded. */
-  readonly #isNewStore: boolean
   #version: number
   #onDisk: number
   /** What the last `noop` has answered to. Only another entry or head is worth a new `noop`. */
@@ -23,24 +23,24 @@ export class VersionMark {
 
   constructor(parts: MeshParts, hardState: StoreHardState) {
     this.#parts = parts
-    this.#isNewStore = hardState.pointer === undefined
-    this.#version = hardState.meshVersion ?? OLDEST_VERSION
+    this.#version = hardState.meshVersion ?? FIRST_VERSION
     this.#onDisk = this.#version
   }
 
+  /** A new store has no mark, but this release never works below OLDEST_VERSION. */
   get version(): number {
-    return this.#version
+    return Math.max(this.#version, OLDEST_VERSION)
   }
 
   /** [mark-before-admission] */
   get isOnDisk(): boolean {
-    return this.#onDisk >= (this.#parts.follower.state?.nextVersion ?? OLDEST_VERSION)
+    return this.#onDisk >= (this.#parts.follower.state?.nextVersion ?? FIRST_VERSION)
   }
 
   /** Called in each step, after the registry's blocks are applied [close-links-with-mark]. */
   follow(): void {
     const { env, follower } = this.#parts
-    const version = follower.state?.nextVersion ?? OLDEST_VERSION
+    const version = follower.state?.nextVersion ?? FIRST_VERSION
     if (version <= this.#version) return
     this.#version = knownVersion(version, env.newestVersion)
     env.emit({ type: 'marked', version })
@@ -55,7 +55,6 @@ export class VersionMark {
     const { state, log } = follower
     const entry = state?.peers.get(env.self)
     if (state === undefined || entry?.boot !== env.boot) return
-    if (this.#isNewStore && state.nextVersion < OLDEST_VERSION) return // [old-work-noted-first]
     const knows = env.newestVersion
     const marked = this.#onDisk
     const isMarkNew = marked > (entry.marked ?? state.version)

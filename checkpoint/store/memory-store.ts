@@ -3,7 +3,6 @@
 
 import { createHash } from 'node:crypto'
 import { logKey, storeId } from '../../mesh/ids.ts'
-import { OLDEST_VERSION } from '../../mesh/versions.ts'
 import type { HardStatePatch, LogKey, StoreHardState } from '../mesh-types.ts'
 import {
   BlockTooLargeError,
@@ -69,7 +68,6 @@ class MemoryStore implements LogStore {
     this.#schedule = schedule
     this.hardState = disk.loadHardState(() => ({
       storeId: storeId(random()),
-      meshVersion: OLDEST_VERSION,
       boots: [],
       logs: {},
       peers: {},

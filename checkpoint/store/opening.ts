@@ -12,7 +12,6 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { storeId } from '../../mesh/ids.ts'
-import { OLDEST_VERSION } from '../../mesh/versions.ts'
 import type { LogHardState, LogKey, StoreHardState } from '../mesh-types.ts'
 import { BlockFiles, filesIn } from './block-files.ts'
 import {
@@ -199,13 +198,7 @@ class StoreOpener {
     await syncCorestore(directory)
     await (await LengthsFile.create(directory.lengths, lengths, 0)).close()
     await (await replaceFile(directory.ahead, Buffer.alloc(0))).close()
-    const hardState = {
-      meshVersion: OLDEST_VERSION,
-      storeId: storeId(this.#options.random()),
-      boots: [],
-      logs: {},
-      peers: {},
-    }
+    const hardState = { storeId: storeId(this.#options.random()), boots: [], logs: {}, peers: {} }
     await (await HardStateJournal.create(directory.hardState, { hardState, version: 0 })).close()
   }
 

@@ -326,6 +326,12 @@ export class Tenancy {
     this.#listen(channel)
     if (!isOwn) this.holderWatch.follow(channel)
     if (this.#isOver) channel.close()
+    // A holder of this release has upgraded the directory before it opens its socket. An older one would give way to the greeting.
+    const format = isOwn ? undefined : await oldFormatOf(join(dataDir, 'store'))
+    if (format !== undefined) {
+      channel.close()
+      throw heldByOldRelease(dataDir, format) // [no-link-below-oldest]
+    }
     const asking = channel.ask('hello', this.#hello) as Promise<HolderWelcome | Refusal | undefined>
     // A start has a time limit, which `#seek` keeps.
     const answer = this.#hasStarted ? asking : this.holderWatch.unlessFrozen(asking)
@@ -356,10 +362,6 @@ export class Tenancy {
   }
 
   async #startAttached({ machine, isVisitor }: HolderWelcome): Promise<AttachedNode> {
-    const { dataDir } = this.checked
-    // A holder of this release has upgraded the directory before it answers [no-link-below-oldest].
-    const format = await oldFormatOf(join(dataDir, 'store'))
-    if (format !== undefined) throw heldByOldRelease(dataDir, format)
     const mayWrite = this.#init.lock.refusal === undefined
     const { startAttachedPeer } = await import('../peer/attached-node.ts') // A process alone never needs it.
     const peer = await startAttachedPeer(this.#options, this.checked, {

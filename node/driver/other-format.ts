@@ -23,7 +23,7 @@ export async function refuseOtherOrOldFormat(dataDir: string, allowed?: number):
   if (format === undefined || format === allowed) return
   throw new MeshError(
     'DATA_DIR_OTHER_FORMAT',
-    `${dataDir} was written by ${releaseOf(format)}. Nothing was changed. To upgrade it, ${howToUpgrade(format)}. There is no way back, so first make a backup with the old release`,
+    `${dataDir} was written by ${releaseOf(format)}. Nothing was changed. To upgrade it, ${howToUpgrade(format)}. There is no way back to 0.6 or earlier, so first make a backup with the command of the old release`,
   )
 }
 

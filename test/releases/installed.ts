@@ -31,7 +31,7 @@ export function installed(release: Release): Promise<string> {
   return cached(release, commits[release], [dev, '--ignore-scripts'])
 }
 
-/** Like `installed`, but with the release's tools, its own Node and its dist/, so that it can pack itself. */
+/** Like `installed`, but with the release's tools and its dist/, so that it can pack itself. */
 export function built(release: Release): Promise<string> {
   return cached(release, `${commits[release]}-built`, ['--include=dev'])
 }

@@ -74,6 +74,10 @@ export class Remote<Offered extends Requests> {
     this.#child.kill('SIGSTOP')
   }
 
+  thaw(): void {
+    this.#child.kill('SIGCONT')
+  }
+
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL')
     await this.#ended

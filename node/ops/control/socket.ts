@@ -11,6 +11,9 @@ import { request } from '../../net/http/node-http.ts'
 import { connectTo, isForbidden } from './location.ts'
 import { ControlError, errorFromWire, UPGRADE_PROTOCOL, upgraded } from './wire.ts'
 
+/** The routes that `mesh upgrade finalize` asks. */
+const FOR_FINALIZING: ReadonlySet<string> = new Set(['GET /v1/status', 'POST /v1/upgrade/finalize'])
+
 /** A server agrees to an upgrade as soon as its event loop turns. */
 const UPGRADE_WAIT_MS = 10_000
 
@@ -143,8 +146,12 @@ export class ControlSocket {
       ? { connection: 'upgrade', upgrade: UPGRADE_PROTOCOL }
       : { 'content-length': Buffer.byteLength(sent) }
     const createConnection: RequestOptions['createConnection'] = (_, created) =>
-      // A peer of another release may misread the request, and this one its answer. But 0.7 has to be told to finalize.
-      void refuseOtherOrOldFormat(this.#directory, FORMAT_OF_0_6)
+      // A peer of another release may misread the request, and this one its answer. But a mesh of 0.7 has to be finalized,
+      // and a process that would attach has its own refusal.
+      void refuseOtherOrOldFormat(
+        this.#directory,
+        upgrade || FOR_FINALIZING.has(route) ? FORMAT_OF_0_6 : undefined,
+      )
         .then(() => this.#connect(signal))
         .then((socket) => created(null, socket), created as (error: Error) => void)
     const outgoing = request({ createConnection, method, path, headers }, (response) => {

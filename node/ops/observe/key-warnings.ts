@@ -25,7 +25,7 @@ export function pendingKeys(registry: RegistryState | undefined): readonly Warni
 }
 
 function whyPending(registry: RegistryState, type: string): string {
-  if (registry.version < KEYS_SINCE) return 'Finalize the upgrade of actor-mesh, as "mesh status" says'
+  if (registry.version < KEYS_SINCE) return 'Start or remove the peers for which "mesh upgrade" waits'
   if (wantedSeparator(registry, type) === null) {
     const inForce = registry.shards.types.get(type)?.keySeparator
     const former = liveHostsOf(registry, type).find(

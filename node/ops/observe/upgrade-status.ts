@@ -78,7 +78,8 @@ function obstaclesOf(
 const REMEDIES: Readonly<Record<UpgradeObstacle['why'], string>> = {
   older: 'on an older release: install this one',
   absent: 'not running: start with this release, or run "mesh members remove"',
-  unconfirmed: 'not confirmed yet: if that lasts, check that the head is alive',
+  unconfirmed:
+    'not confirmed yet: if that lasts, check that it runs this release, and that the head is alive',
 }
 
 /** Such as `a, b (on an older release: install this one)`. */

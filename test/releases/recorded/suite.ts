@@ -110,10 +110,7 @@ export class RecordedSuite {
     const present = await recording.process('present')
     const refusal = (code: string, text: string) => ({ code, message: expect.stringContaining(text) })
     await expect(present.ask('start', recording.optionsOf('present', 0))).rejects.toMatchObject(
-      refusal(
-        'DATA_DIR_IN_USE',
-        this.release === '0.6' ? 'stop the older process' : `a process of ${shownRelease} still uses`,
-      ),
+      refusal('DATA_DIR_IN_USE', `a process of ${shownRelease} still uses`),
     )
     rmSync(join(recording.dataDir(1), 'holder.info'), { force: true }) // It names the killed process, and goes with the lock.
     await leavesAlone(recording.dataDir(1), () =>

@@ -57,11 +57,47 @@ test('[no-link-below-oldest] a running mesh of 0.7 takes a new peer only once it
       code: 'INCOMPATIBLE_VERSION',
       message: expect.stringContaining('must be finalized'),
     })
-  expect((await old.status()).upgrade).toMatchObject({ meshVersion: 1, phase: 'ready' })
+  const fallback = await started(recording, '0.7', 3, { invite })
+  await eventually(async () =>
+    expect((await old.status()).upgrade).toMatchObject({ meshVersion: 1, phase: 'ready' }),
+  )
+  await fallback.node('leave')
+  await fallback.kill()
   expect(await cli(['upgrade', 'finalize', '--yes', '--data-dir', recording.dataDir(0)])).toMatchObject({
     code: 0,
   })
-  await reachesVersion2(await started(recording, 'present', 3, { invite }))
+  await reachesVersion2(
+    await started(recording, 'present', 4, { invite: await old.node('admin.members.invite') }),
+  )
+})
+
+test('[no-link-below-oldest] a process of 0.7 at version 1 keeps its directory, although a later release outranks it', async () => {
+  const recording = recordingOf('0.7, not finalized')
+  await (await started(recording, '0.6')).kill()
+  const old = await started(recording, '0.7', 0, { release: 'first' })
+  await expect(started(recording, 'present', 0, { release: 'second' })).rejects.toThrow(
+    /still uses.*finalize/,
+  )
+  await eventually(async () =>
+    expect((await old.status()).upgrade).toMatchObject({ meshVersion: 1, phase: 'ready' }),
+  )
+})
+
+test('[superseded-mesh-takes-no-writes] a frozen mesh of 0.6 notices that the present code has taken its archive over', {
+  timeout: 300_000,
+}, async () => {
+  const recording = recordingOf('0.6')
+  const old = await started(recording, '0.6')
+  await old.call('Box/a', 'put', ['kept'])
+  await archiveHasAll(old)
+  old.freeze()
+  const successor = await started(recording, 'present', 1, {
+    archive: { url: recording.archive, restore: true },
+  })
+  await archiveHasAll(successor)
+  expect(await valueIn(successor, 'Box/a')).toBe('kept')
+  old.thaw()
+  await eventually(() => expect(old.call('Box/a', 'run', [], { timeoutMs: 2000 })).rejects.toThrow(/archive/))
 })
 
 test('a new peer of 0.7 joins a mesh that the present code has upgraded from 0.6', async () => {

@@ -205,7 +205,8 @@ export class TimelineWriter {
       const begun = await timelines.begin(
         all,
         { meshId, at: Math.round(clock.wall()) },
-        init.mesh.markedVersion,
+        // The mesh of the former timeline may be of an older release, and must see that it is superseded. The manifests have the mark.
+        all.length === 0 ? init.mesh.markedVersion : undefined,
       )
       if (begun === undefined) throw new Overtaken()
       return new TimelineWriter(

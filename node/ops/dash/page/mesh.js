@@ -201,7 +201,7 @@ export function recentMethods({ samples, metrics }) {
   return { methods, since: first ? 'in the last half minute' : 'since the peers started' }
 }
 
-/** The warnings of all peers, as `{ text, code, actors }`: a stuck actor is known to its host only. A peer of 0.6 has only texts. */
+/** The warnings of all peers, as `{ text, code, actors }`: a stuck actor is known to its host only. */
 export function warningsOf({ status, metrics }) {
   const all = [status, ...metrics.filter(({ peer }) => peer.peerId !== status.peerId)].flatMap(
     ({ warnings = [], warningDetails }) => warningDetails ?? warnings.map((text) => ({ text, actors: [] })),
