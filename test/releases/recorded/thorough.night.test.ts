@@ -136,7 +136,7 @@ describe.each(MATRIX)('%s, %s', (title, variant) => {
   test('single actors go back to a time before the upgrade, and to its backup and its archive', async () => {
     const { recording, peer } = suite
     const restore = async (options: object): Promise<unknown> => {
-      await peer.node('admin.actors.restore', 'Box', { name: 'past', ...options })
+      await peer.node('admin.actors.restore', 'Box', { name: 'past', force: hasEncryptedRecords, ...options })
       return valueIn(peer, 'Box/past')
     }
     for (const source of [undefined, recording.source(recording.archive)]) {

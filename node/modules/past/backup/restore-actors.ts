@@ -20,6 +20,7 @@ import { inspect } from 'node:util'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { NameSpan } from '../../../../checkpoint/archive/stored-log.ts'
+import { neededOldKeys } from '../../../../checkpoint/old-formats/0.4-registry.ts'
 import { encodePieces } from '../../../../checkpoint/records/pieces.ts'
 import { isKept, isTombstone } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
@@ -250,8 +251,10 @@ class Restore {
     this.#deadNow = new FailedSends(present, isInRange)
     // A transaction of the same millisecond may have followed the record.
     const after = options.record === undefined ? past.moment.at : past.moment.at - 1
-    const { version } = past.moment.registry ?? present.moment.registry
-    const unlinkedRoots = isBeforeLinks(version) ? parts.types.find(init.type)?.transactions : undefined
+    const registry = past.moment.registry ?? present.moment.registry
+    const roots = new Set(parts.types.find(init.type)?.transactions)
+    if (neededOldKeys(registry).length > 0) roots.add('') // A record that 0.4 has encrypted names no method.
+    const unlinkedRoots = isBeforeLinks(registry.version) ? roots : undefined
     if (options.dryRun || !options.force)
       this.#transactions = new SplitTransactions(parts.history, present, after, unlinkedRoots)
   }
