@@ -112,7 +112,7 @@ export class SecondPeer {
     const mark = (from: string, to: string): string =>
       createHmac('sha256', meshKey).update(`actor-mesh/1 mark ${from} ${to}`).digest('hex').slice(0, 32)
     const say = (message: Message): void => this.#frame(Lane.handshake, Buffer.from(JSON.stringify(message)))
-    say({ kind: 'hello', version: 7, newest: 8 }) // mesh versions 1 and 2
+    say({ kind: 'hello', version: 8, newest: 9 }) // mesh versions 2 and 3
     const { marks } = (await this.next('challenge'))['credentials'] as { marks: readonly string[] }
     if (!marks.includes(mark(other, this.id))) throw new Error('it does not know the mesh')
     const credentials = { proofs: [proofOf(secret, this.id)], marks: [mark(this.id, other)], invite: id }

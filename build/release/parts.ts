@@ -2,7 +2,7 @@
 // A part is a shell command that starts in a fresh clone. It installs or names its tools, and fails without them.
 // It must end within 40 minutes on two slow cores: give it more shards when it comes near that.
 
-import { FILE_SYSTEMS } from '../../test/power/needs.ts'
+const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs']
 
 const inShards = (count: number, command: string): string[] =>
   Array.from({ length: count }, (_, n) => `${command} --shard=${n + 1}/${count}`)
