@@ -74,7 +74,9 @@ test.each(['returns', 'is removed'])(
   },
 )
 
-test('a power failure of all peers at any write of the finalization leaves it undone, or to end by itself', async () => {
+test('a power failure of all peers at any write of the finalization leaves it undone, or to end by itself', {
+  tags: 'night',
+}, async () => {
   const outcomes = new Set<number>()
   for (let write = 1, isOver = false; !isOver; write++) {
     const { at, mesh, upgradeAll, finalize, marks, risen } = await meshOfLastRelease()
