@@ -147,7 +147,7 @@ test('all parts of a mesh of the last release go up, back, up, and are finalized
   await at('a').ask('backup', path('after'))
   await until(async () => expect((await at('a').ask('see')).status.archive?.newest).toBeGreaterThan(ended))
   await expect(last.ask('restore', path('after'), path('refused'))).rejects.toThrow(NEWER)
-  await expect(last.ask('restore', path('archive'), path('refused'))).rejects.toThrow('another release')
+  await expect(last.ask('restore', path('archive'), path('refused'))).rejects.toThrow(NEWER)
   for (const [source, meshVersion] of [
     ['before', OLDEST_VERSION],
     ['archive', NEWEST_VERSION],
