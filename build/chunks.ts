@@ -20,10 +20,12 @@ export const BUILD_OPTIONS = {
 
 export const AS_WRITTEN = { keepNames: true, minify: false, minifyInternalExports: false } as const
 
-/** A few lines each, without imports of ours or effects. So many entries need them that each would get a chunk of its own. */
+/** A few lines each, without effects or imports of our other files. So many entries need them that each would get a chunk of its own. */
 const TINY = [
   'checkpoint/archive/in-parallel.ts',
+  'checkpoint/expected-errors.ts',
   'checkpoint/key-text.ts',
+  'checkpoint/realms.ts',
   'mesh/generation.ts',
   'node/api/as-server.ts',
   'node/api/before-leave.ts',

@@ -152,7 +152,12 @@ test.for(
 )(
   '[deletion-reports-half-done]: %s whose writes lie before its checkpoint leaves one dead letter (%$)',
   async ([, start, force]) => {
-    const mesh = await createTestMesh({ actors: { SlowTeller, Book }, peers: 1, patienceMs: 10, log: () => {} })
+    const mesh = await createTestMesh({
+      actors: { SlowTeller, Book },
+      peers: 1,
+      patienceMs: 10,
+      log: () => {},
+    })
     onTestFinished(() => mesh.close())
     const round = Promise.withResolvers<void>()
     world.between = () => round.promise
