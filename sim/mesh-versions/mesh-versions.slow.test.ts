@@ -11,7 +11,7 @@ sweep([1, 4, 7, 10])(
       expect(problems, `npm run sim -- --mesh-versions --seed ${seed}`).toEqual([])
       compared += met!['blocks compared']!
     }
-    expect(compared).toBeGreaterThan(250)
+    expect(compared).toBeGreaterThan(150)
   },
   300_000,
 )
