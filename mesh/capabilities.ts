@@ -92,6 +92,8 @@ export interface Capability extends TypeEntry {
   readonly otherWrites?: readonly string[]
   /** The methods with `replay: false`, for callers that lack the class. Left out if there are none. 0.6 has not stored it. */
   readonly notReplayed?: readonly string[]
+  /** It has `sendsInOrder: false`, for outboxes on peers that lack the class. 0.7 does not know this field. */
+  readonly takesSendsInAnyOrder?: true
   /** The most weight of one actor at this peer, in bytes: of objects, or of typed arrays. 0.6 has not stored it. */
   readonly bound?: readonly [stateBytes: number, arrayBytes: number]
   /** The definition of each index, by name, such as `2 unique`. Left out if it has none. */

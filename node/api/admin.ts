@@ -210,7 +210,7 @@ export interface Admin {
     groups(query?: DeadLetterQuery): Promise<readonly DeadLetterGroup[]>
     /**
      * Sends these dead letters again, with new attempts. Resolves when that is durable. One that fails again returns with
-     * another ID. So does an actor's send that later ones have overtaken, with the code OVERTAKEN and without having run.
+     * another ID. So does a send that later ones have overtaken, with the code OVERTAKEN and without having run.
      * Without `force`, a letter with `repeats` stays, and is listed in `refused`. Rejects with BAD_INPUT, and does nothing, if an ID is unknown.
      */
     retry(ids: readonly number[], options?: DeadLetterRetryOptions): Promise<DeadLetterRetryResult>

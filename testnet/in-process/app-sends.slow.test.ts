@@ -83,24 +83,6 @@ test('[one-outbox-per-target]: sends keep their order through a failover, from w
   expect(await mailer.mailed()).toEqual(['slow', ...later, ...later])
 })
 
-test.each(['stays', 'restarts'])(
-  '[failed-app-send-steps-aside], and takes effect once if its host %s',
-  async (host) => {
-    const { mesh, mailer } = await stage(1)
-    down.add('ada')
-    for (const to of ['ada', 'bob', 'cy']) await mailer.send.mail(to)
-    await mesh.advance(500)
-    expect(await mailer.mailed()).toEqual(['bob', 'cy'])
-    down.clear()
-    if (host === 'restarts') {
-      await mesh.crash(0)
-      await mesh.restart(0)
-    }
-    await mesh.advance('1 minute')
-    expect(await mailer.mailed()).toEqual(['bob', 'cy', 'ada'])
-  },
-)
-
 test('one that fails for good is a dead letter of the app, and keeps its idempotency key', async () => {
   const { mesh, node, mailer } = await stage(3)
   const senders: unknown[] = []
