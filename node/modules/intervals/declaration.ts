@@ -46,7 +46,7 @@ function checked({ name, type, idleMs = defaultLimits.idleMs }: TypeInfo): Decla
       throw refusal(`must be from 1 to ${MOST_MS} milliseconds`)
     if (idleMs > 0 && everyMs > idleMs)
       throw refusal(
-        `an idle actor falls asleep after ${idleMs} ms (idleMs), so the interval would never run. Use an alarm, which wakes its actor: this.schedule.every(${everyMs}, this.${method}). Or raise idleMs`,
+        `an idle actor falls asleep after ${idleMs} ms (idleMs), so the interval would not go on. Use an alarm, which wakes its actor: this.schedule.every(${everyMs}, this.${method}). Or raise idleMs`,
       )
     return [{ method, everyMs, pacesMessages }]
   })

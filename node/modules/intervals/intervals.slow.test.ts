@@ -138,7 +138,7 @@ test.each<[ActorOptions, string]>([
   [{ methods: { tick: { everyMs: 50 } } }, 'names tick, which is not a method of Room'],
   [{ methods: { view: { read: true, everyMs: 50 } } }, 'view is a read'],
   [{ methods: { _tick: { transaction: true, everyMs: 50 } } }, '_tick is a transaction'],
-  [{ methods: { _tick: { everyMs: 3600_000 } } }, 'would never run. Use an alarm'],
+  [{ methods: { _tick: { everyMs: 3600_000 } } }, 'would not go on. Use an alarm'],
   [{ idleMs: 1000, methods: { _tick: { everyMs: 1001 } } }, 'falls asleep after 1000 ms'],
   [{ methods: { _tick: { everyMs: 0 } } }, '_tick.everyMs is 0, but must be from 1'],
   [{ methods: { open: { pacesMessages: true } } }, 'open has pacesMessages, but no everyMs'],
@@ -151,4 +151,27 @@ test.each<[ActorOptions, string]>([
   [{ methods: { _tick: 50 as never } }, 'must be an object'],
 ])('%j is refused', async (options, message) => {
   await expect(begin(options)).rejects.toThrow(message)
+})
+
+test.each([2000, 1999])(
+  '[beat-precedes-sleep]: an interval of %i ms runs once after each use, and then its actor sleeps',
+  async (everyMs) => {
+    const { Room, seen } = game({ idleMs: 2000, methods: { _tick: { everyMs } } })
+    const mesh = runtimeMesh()
+    const { runtime } = await mesh.add('a', [Room])
+    for (const ticks of [1, 2, 3]) {
+      await mesh.await(runtime.ref(Room, 'r').open())
+      await mesh.clock.run(10_100)
+      expect([seen.length, runtime.host.passive]).toEqual([ticks, 1])
+    }
+  },
+)
+
+test('[beat-precedes-sleep]: a crowded host lets each actor have its beat', async () => {
+  const { Room, seen } = game({ methods: { _tick: { everyMs: 10_000 } } })
+  const mesh = runtimeMesh()
+  const { runtime } = await mesh.add('a', [Room], { limits: { crowd: 0 } })
+  for (const name of ['a', 'b', 'c']) await mesh.await(runtime.ref(Room, name).open())
+  await mesh.clock.run(30_000)
+  expect([seen.length, runtime.host.passive]).toEqual([3, 3])
 })

@@ -11,6 +11,8 @@
 //   replaced without knowing it stops ticking, and one that was frozen does not start again.
 // - [beats-are-no-use] Runs keep the actor awake only while a module says that it is in use. Otherwise they cease after `idleMs`,
 //   because slow runs, or their sends, might never leave a moment in which the actor could fall asleep.
+// - [beat-precedes-sleep] After the actor's start, and after each use, every interval gets a beat before the actor falls asleep,
+//   unless memory is short. Otherwise an interval of about `idleMs` would never run, nor one of a few seconds on a crowded host.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
 import { outside } from '../../api/running-call.ts'
@@ -42,6 +44,8 @@ export const intervals = ({ harness }: IntervalsOptions): Module => ({
 interface RunningInterval extends DeclaredInterval {
   /** The time of the latest beat that was chosen. */
   dueAt: number
+  /** When that beat was chosen. Undefined for the first beat. */
+  chosenAt?: number
   /** When the last run began, or else the interval. */
   ranAt: number
   timer?: { cancel(): void }
@@ -68,6 +72,16 @@ class ActorIntervals implements Companion {
     return services.observers.of(entry.key).some(({ isInUse }) => isInUse)
   }
 
+  /** [beat-precedes-sleep] */
+  get needsObject(): boolean {
+    return this.#intervals?.some((interval) => this.#isOwed(interval)) === true
+  }
+
+  /** Whether the interval's next beat is its first since the actor's start or last use. */
+  #isOwed({ chosenAt }: RunningInterval): boolean {
+    return chosenAt === undefined || chosenAt <= this.#actor.pending.usedAt
+  }
+
   start(): void {
     const { taskQueue, info, services } = this.#actor
     if (this.#intervals !== undefined || !taskQueue.mayBeginWork()) return // [one-clock-per-object]
@@ -86,13 +100,14 @@ class ActorIntervals implements Companion {
     const { taskQueue, services, entry } = this.#actor
     if (taskQueue.isStopped) return
     const now = services.clock.now()
+    if (interval.timer !== undefined) interval.chosenAt = now
     const missed = Math.max(0, Math.floor((now + pauseMs - interval.dueAt) / interval.everyMs)) // A timer may fire early.
     interval.dueAt += (missed + 1) * interval.everyMs
     if (interval.pacesMessages)
       for (const observer of services.observers.of(entry.key))
         observer.awaitsBeat?.({ at: interval.dueAt, everyMs: interval.everyMs })
     const beat = (isWanted = true): void => {
-      if (!isWanted || this.#isAbandoned) return this.#awaitBeat(interval)
+      if (!isWanted || (this.#isAbandoned && !this.#isOwed(interval))) return this.#awaitBeat(interval)
       const confirming = this.#actor.journal.confirmLately() // [beats-need-owner]
       if (confirming === undefined) this.#run(interval)
       else

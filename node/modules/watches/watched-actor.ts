@@ -155,9 +155,8 @@ export class WatchedActor implements ActorObserver {
   }
 
   /** A live query keeps its actor awake. Otherwise each change of an input would start the actor, and a start runs all watches. */
-  mayRest(isUrgent: boolean): boolean {
-    if (this.catchingUp !== undefined) return false
-    return isUrgent || !this.#queries.values().some(({ isDetached }) => isDetached)
+  get needsObject(): boolean {
+    return this.#queries.values().some(({ isDetached }) => isDetached)
   }
 
   /** A stream that runs no method only follows the stored state. */

@@ -69,6 +69,8 @@ export interface Companion extends TaskCompanion {
   readonly bytes?: number
   /** True if stored work waits for a change of the state. A change by `onDeactivate` then wakes the actor again. */
   readonly awaitsChange?: boolean
+  /** True keeps the actor awake, however long it has been idle, unless memory is short. */
+  readonly needsObject?: boolean
   /** Commits what the next turn has to see. Undefined if there is nothing. A rejection counts like that of a turn. */
   beforeTurn?(): Promise<void> | undefined
   /** A record has changed what a read can see. */

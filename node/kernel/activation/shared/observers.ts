@@ -28,11 +28,11 @@ export interface ActorObserver {
   passivated?(): void
   /** The interval with `pacesMessages` has chosen its next beat. */
   awaitsBeat?(beat: Beat): void
-  /** False keeps the actor awake. `isUrgent`: memory is short. */
-  mayRest?(isUrgent: boolean): boolean
+  /** True keeps the actor awake, however long it has been idle, unless memory is short. */
+  readonly needsObject?: boolean
   /** Somebody follows the actor right now. That alone keeps no actor awake, but a companion that works for an audience may ask. */
   readonly isInUse?: boolean
-  /** Defined while the observer still has to read a change. An object that stops waits for this promise, unless it moves. */
+  /** Defined while the observer still has to read a change. The actor stays awake, and an object that stops waits, unless it moves. */
   readonly catchingUp?: Promise<void> | undefined
 }
 
