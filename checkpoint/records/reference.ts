@@ -1,5 +1,8 @@
 // References to actors as values. A stored reference only says which actor it means. The reader makes it usable again, so
 // every decoder passes a function for that.
+//
+// - [options-never-travel] A reference with the options of `with` is refused as a value (checked.ts). Its reader would call
+//   without them: twice in spite of an `idempotencyKey`, or creating an actor in spite of `mustExist`.
 
 import { NoValue } from '../cbor-reader.ts'
 import { isBytes } from '../realms.ts'
@@ -17,11 +20,14 @@ export interface Referent {
 export type MakeRef = (referent: Referent) => unknown
 
 export const REFERENT = Symbol('referent')
+export const OPTIONS = Symbol('options')
 const INSPECT = Symbol.for('nodejs.util.inspect.custom')
 
 /** All references are instances of this class, so that the codec and drafts treat each as one value. */
 export class Reference {
   readonly [REFERENT]!: Referent
+  /** The options of the reference's calls. Only the proxy of a usable reference has them. */
+  declare readonly [OPTIONS]?: object
 
   constructor(referent: Referent) {
     Object.defineProperty(this, REFERENT, { value: referent })
@@ -35,6 +41,10 @@ export class Reference {
 
 /** Text that is equal for all references to one actor, whatever their options and their constructor's arguments. */
 export const actorOf = ({ [REFERENT]: { type, name } }: Reference): string => `${type}/${name}`
+
+/** The names of the options that the reference would lose as a value. `undefined` and `false` are the defaults. */
+export const optionNamesOf = ({ [OPTIONS]: options = {} }: Reference): readonly string[] =>
+  Object.entries(options).flatMap(([name, value]) => (value === undefined || value === false ? [] : name))
 
 /** What the codec writes after `REFERENCE_TAG`. */
 export function contentOf(reference: Reference): readonly unknown[] {

@@ -1,6 +1,6 @@
 // The options of a call.
 
-/** Options of one call. */
+/** Options of one call. A reference that has any cannot be passed, returned or stored (`UNSERIALISABLE_STATE`). */
 export interface CallOptions {
   /**
    * The call gives up with `CALL_TIMEOUT` after this many milliseconds, including retries, and is aborted as by `signal`.
@@ -21,14 +21,14 @@ export interface CallOptions {
   readonly signal?: AbortSignal
   /**
    * The call's change, or the state that it saw, is on the disks of a majority before the answer, even under a relaxed
-   * `durability` of the class. Otherwise that holds for every call. A watch shows only such state. Not for sends (`BAD_INPUT`).
+   * `durability` of the class. Otherwise that holds for every call. A watch shows only such state. Not for sends and connections (`BAD_INPUT`).
    */
   readonly durability?: 'synced'
   /**
    * Makes it safe to repeat the call, from any peer: for 24 hours, calls to this actor with the same key take effect
    * once, with the calls that they make, and get the first result. A call that threw leaves no key, unless it
    * had changed another actor: then a repeat gets its error. 1 to 2,048
-   * characters. Errors: `KEY_REUSED` for another method or other arguments, `TOO_MANY_KEYS`. Not for sends
+   * characters. Errors: `KEY_REUSED` for another method or other arguments, `TOO_MANY_KEYS`. Not for sends and connections
    * (`BAD_INPUT`).
    */
   readonly idempotencyKey?: string
@@ -38,6 +38,6 @@ export interface CallOptions {
    * turns at a busy actor, so only the calls of one owner keep their order. 1 to 2,048 characters.
    */
   readonly keyOwner?: string
-  /** If the actor does not exist, the call fails with `NOT_FOUND` and creates nothing. Not for sends (`BAD_INPUT`). */
+  /** If the actor does not exist, the call fails with `NOT_FOUND` and creates nothing. Not for sends and watches (`BAD_INPUT`). */
   readonly mustExist?: boolean
 }

@@ -1,6 +1,11 @@
 // The errors for what an app passes or stores, if that is too long, too deep, or no plain data.
 
-import { RepetitiveValue, TooDeepValue, type UnserialisableValue } from '../../checkpoint/records/checked.ts'
+import {
+  ReferenceWithOptions,
+  RepetitiveValue,
+  TooDeepValue,
+  type UnserialisableValue,
+} from '../../checkpoint/records/checked.ts'
 import { MeshError } from './errors.ts'
 
 /** The characters in the name of an actor, a type or a method. */
@@ -23,9 +28,13 @@ export const FLATTEN = 'Keep the parts in a flat list or a Map, and let them nam
 export function unfitValue(error: UnserialisableValue, before: string, after: string): MeshError {
   const what = `${before}${error.message}`
   if (error instanceof TooDeepValue) return new MeshError('TOO_LARGE', `${what}. ${FLATTEN}`)
-  const advice =
-    error instanceof RepetitiveValue
-      ? '. Keep each object in one place, and name it by an ID elsewhere'
-      : after
-  return new MeshError('UNSERIALISABLE_STATE', `${what}${advice}`, { path: error.path })
+  return new MeshError('UNSERIALISABLE_STATE', `${what}${adviceFor(error) ?? after}`, { path: error.path })
+}
+
+function adviceFor(error: UnserialisableValue): string | undefined {
+  if (error instanceof RepetitiveValue)
+    return '. Keep each object in one place, and name it by an ID elsewhere'
+  if (error instanceof ReferenceWithOptions)
+    return ', and options are neither sent nor stored. Use the reference from before with(…), and let the code that calls it add the options. A key can travel beside it, as a string'
+  return undefined
 }

@@ -17,7 +17,11 @@ const WAITS = {
 
 class Plan extends Actor<{ rung: number }> {
   static indexes = { byRung: index((state: { rung: number }) => ({ key: state.rung })) }
+  static options = { methods: { rung: { read: true } } }
   override state = { rung: 0 }
+  rung() {
+    return this.state.rung
+  }
   at(when: Date | number) {
     this.schedule.at(when, this.ring)
   }
@@ -82,6 +86,10 @@ test.each<[string, (node: MeshNode) => unknown]>([
     'give an AbortSignal',
     (node) => node.admin.actors.migrate(Plan, { signal: wrong(new AbortController()) }),
   ],
+
+  ['takes no mustExist', () => mesh.node.actor('Plan', 'a').with({ mustExist: true }).watch['rung']!()],
+  ['takes no idempotencyKey', () => plan().with({ idempotencyKey: 'k' }).connect()],
+  ['takes no durability', () => plan().with({ durability: 'synced' }).connect()],
 
   ['give true or false', () => plan().with({ mustExist: wrong('false') })],
   ['give true or false', (node) => node.changes(Plan, { follow: wrong('false') })],

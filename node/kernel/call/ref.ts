@@ -1,7 +1,7 @@
 // References: objects with the methods of the actor's class, each of which makes a call. A reference is a value: in a
-// state, an argument or a result, it is stored as the type and name of its actor, without the options of `with`.
+// state, an argument or a result, it is stored as the type and name of its actor. So it must have no options then [options-never-travel].
 
-import { Reference, type Referent } from '../../../checkpoint/records/reference.ts'
+import { OPTIONS, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -91,6 +91,7 @@ class RefHandler implements ProxyHandler<Reference> {
       return (through: OwnerScope) =>
         makeRef(this.#referent, passing(this.#invoke, this.#key, through), this.#options)
     if (name === INVOKE) return this.#invoke
+    if (name === OPTIONS) return this.#options
     if (typeof name === 'symbol') return Reflect.get(target, name)
     if (NOT_METHODS.has(name)) return undefined
     if (!this.#members.has(name)) this.#members.set(name, this.#make(name))

@@ -133,9 +133,9 @@ describe('references are values', () => {
     expect(await mesh.await(blamed.increment(3))).toBe(3)
   })
 
-  test('encoded references only name the actor, without options, and are refused where none may be', () => {
+  test('encoded references only name the actor, and are refused where none may be', () => {
     const referent = { type: 'Counter', name: 'x', init: new Uint8Array() }
-    const ref = makeRef(referent, nobody).with({ timeoutMs: 5 })
+    const ref = makeRef(referent, nobody).with({ timeoutMs: undefined as never, mustExist: false })
     const bytes = encodeUser({ deep: [ref], key: new Map([[ref, new Set([ref])]]) }, 'value')
     const seen: unknown[] = []
     decodeUser(bytes, (value) => seen.push(value))

@@ -4,7 +4,7 @@
 import { isError as isAnyError } from '../../../checkpoint/realms.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
-import { Reference } from '../../../checkpoint/records/reference.ts'
+import { optionNamesOf, Reference } from '../../../checkpoint/records/reference.ts'
 
 /** The limit for a message or a stack, in characters. */
 const MAX_TEXT = 64 * 1024
@@ -83,7 +83,7 @@ export class PlainCopies {
     if (typeof value === 'string') return this.text(value)
     if (typeof value === 'function' || typeof value === 'symbol') return this.#instead(value)
     if (typeof value !== 'object' || value === null) return value
-    if (value instanceof Reference) return value
+    if (value instanceof Reference) return optionNamesOf(value).length === 0 ? value : this.#instead(value) // [options-never-travel]
     if (this.#above.has(value)) return '[contains itself]'
     if (!this.#take(VALUE_SIZE) || depth > MAX_DEPTH) return '[left out]'
     this.#above.add(value)

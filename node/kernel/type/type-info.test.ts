@@ -84,6 +84,7 @@ test.each([
   ],
   [{ methods: { close: { raed: true } } }, 'methods.close.raed does not exist'],
   [{ methods: { close: { read: 'false' } } }, "methods.close.read is 'false', but must be true or false"],
+  [{ methods: { close: { transaction: true, durability: 'manual' } } }, 'Remove its durability'],
   [{ methods: { close: { volatile: true } } }, 'methods.close is volatile, but not a read'],
   [{ methods: { open: { read: true } } }, 'methods.open is a read, so it cannot create'],
   [{ methods: { close: { replay: 'never' } } }, "methods.close.replay is 'never', but must be true or false"],

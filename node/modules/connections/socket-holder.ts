@@ -5,6 +5,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorSocket, ConnectOptions } from '../../api/connections.ts'
 import { MeshError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
+import { refuseKey } from '../../kernel/call/keys.ts'
 import { timeoutOf } from '../../kernel/call/long-calls.ts'
 import { currentScope } from '../../kernel/call/scope.ts'
 import type { Target } from '../../kernel/call/target.ts'
@@ -34,6 +35,12 @@ export class SocketHolder {
     const [parts, { key }] = [this.#parts, target]
     parts.checkOpen()
     timeoutOf(options) // Throws for a bad `timeoutMs`, before there is a stream.
+    refuseKey(options, `a connection to ${key} is no call`, 'Connect through a reference without it')
+    if (options.durability !== undefined)
+      throw new MeshError(
+        'BAD_INPUT',
+        `a connection to ${key} takes no durability. Give it to the hook instead: methods: { onMessage: { durability: 'synced' } }`,
+      )
     if (target.init.length > MAX_STORED_BYTES)
       throw new MeshError(
         'TOO_LARGE',
