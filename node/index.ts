@@ -51,7 +51,7 @@ export type {
   SocketEnd,
   SocketStatus,
 } from './api/connections.ts'
-export { currentCall } from './api/current-call.ts'
+export { currentCall, outside } from './api/current-call.ts'
 export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
 export { ActorError, type ErrorCode, MeshError, PublicError } from './api/errors.ts'
 export {

@@ -9,8 +9,8 @@ export interface CurrentCall {
   /** `this.context` of the running actor. */
   readonly context: ActorContext
   /**
-   * Runs `work` as code of the app, without the values of any AsyncLocalStorage. It can begin a `node.transaction`,
-   * and its calls through the node are made anew if this call runs again.
+   * Runs `work` as code of the app, without the values of any AsyncLocalStorage. It can begin a `node.transaction`, and write
+   * through the node in a read or a transaction. Its calls through the node are made anew if this call runs again.
    */
   outside<Result>(work: () => Result): Result
   /**
@@ -26,6 +26,14 @@ export interface CurrentCall {
   splitTrail(partOf: () => string | undefined): void
 }
 
+/**
+ * Runs `work` as code of the app, without the values of any AsyncLocalStorage. Its writes through the node are no part of the method,
+ * read or transaction that is running, and stay if that throws. A batcher that many requests share starts its timer here.
+ */
+export function outside<Result>(work: () => Result): Result {
+  return Bypass.outside(work)
+}
+
 const known = new WeakMap<RunningCall, CurrentCall>()
 
 /** For libraries: the call to which the running code belongs. Undefined in code of the app, and once the method has returned. */
@@ -38,7 +46,7 @@ export function currentCall(): CurrentCall | undefined {
     known.get(running) ??
     Object.freeze<CurrentCall>({
       context,
-      outside: Bypass.outside,
+      outside,
       forbidRerun: (name) => running.besideTrail(name, true),
       splitTrail: (partOf) => running.splitTrail(partOf),
     })

@@ -12,6 +12,7 @@ import { WebSocket } from 'ws'
 import { z } from 'zod'
 import { temporaryDirectory } from '../../checkpoint/store/test-support/temporary-directory.ts'
 import { CLOSE } from '../api/close.ts'
+import { outside } from '../api/current-call.ts'
 import type { Transaction } from '../api/transactions.ts'
 import { MESH, type MeshHandle } from '../driver/mesh-handle.ts'
 import {
@@ -132,7 +133,7 @@ test('its transactions commit together or not at all', async () => {
     await tx.actor(Purse, 'bob').send.add()
     await tx.kv.put('paid', true)
     await tx.createActor(Purse, 'cid')
-    await node.actor(Purse, 'stranger').add()
+    await outside(() => node.actor(Purse, 'stranger').add())
     expect((await tx.index(Purse, 'byCoins').get(11))?.name).toBe('bob')
     late = sleep(200)
       .then(() => tx.actor(Purse, 'bob').add())
@@ -145,9 +146,9 @@ test('its transactions commit together or not at all', async () => {
   const once = { idempotencyKey: 'once', name: 'pay', args: [node.actor(Purse, 'bob')] }
   for (const _ of [1, 2]) expect(await node.transaction(pay, once)).toBe(11)
   await expect(node.transaction(pay, { ...once, args: [] })).rejects.toMatchObject({ code: 'KEY_REUSED' })
-  await expect(node.transaction((_) => node.actor(Purse, 'stranger').add())).rejects.toThrow('tx.actor')
+  await expect(node.transaction((_) => node.actor(Purse, 'stranger').add())).rejects.toThrow('through tx')
   const coins = (name: string) => node.actor(Purse, name).coins()
-  expect(await Promise.all(['ada', 'bob', 'stranger'].map(coins))).toEqual([-11, 11, 2])
+  expect(await Promise.all(['ada', 'bob', 'stranger'].map(coins))).toEqual([-11, 11, 1])
 })
 
 /** Keeps a node busy with every kind of change. The returned function ends that, and checks that each took effect once. */

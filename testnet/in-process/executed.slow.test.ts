@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { type CodedError, PublicError } from '../../node/api/errors.ts'
-import type { Workflow } from '../../node/index.ts'
+import { outside, type Workflow } from '../../node/index.ts'
 import { createTestMesh, type TestMesh } from './index.ts'
 
 const world = { mesh: undefined as TestMesh | undefined, slowService: Promise.resolve() }
@@ -42,7 +42,7 @@ const WAYS = {
   'its key': 'unknown',
   'a key below': 'unknown',
 } as const
-type Way = keyof typeof WAYS
+type Way = keyof typeof WAYS | 'a write in outside'
 
 class Shop extends Actor {
   static readonly options: ActorOptions = { methods: { sellAtomically: { transaction: true } } }
@@ -62,6 +62,7 @@ class Shop extends Actor {
     if (way === 'a keyed write below a keyed write')
       await account.with({ idempotencyKey: 'sale' }).addAtBank()
     if (way === 'a write through the node') await world.mesh!.node.actor(Account, 'other').add(1)
+    if (way === 'a write in outside') await outside(() => world.mesh!.node.actor(Account, 'other').add(1))
     if (way === 'a checkpoint') return this.checkpoint('nothing', ending)
     if (way === 'its key') this.state.told = this.context.idempotencyKey
     if (way === 'a key below') await account.payByCard().catch(() => {})
@@ -134,14 +135,15 @@ test('a repeat gets the stored error of a keyed call with its executed', async (
   await expect(shop.sell('a write', 'nested')).rejects.toMatchObject({ executed: 'unknown' })
 })
 
-test('a transaction that fails has changed nothing, unless it has written through the node', async () => {
+test('a transaction that fails has changed nothing, unless it has written in `outside`', async () => {
   const mesh = await meshOf()
   const shop = mesh.actor(Shop, 'one')
   await expect(shop.sellAtomically('a write')).rejects.toMatchObject({ executed: 'no' })
-  await expect(shop.sellAtomically('a write through the node')).rejects.toMatchObject({ executed: 'unknown' })
+  await expect(shop.sellAtomically('a write through the node')).rejects.toMatchObject({ executed: 'no' })
+  await expect(shop.sellAtomically('a write in outside')).rejects.toMatchObject({ executed: 'unknown' })
   const sell = (way: Way) => mesh.node.transaction((tx) => tx.actor(Shop, 'two').sell(way, 'nested'))
   await expect(sell('a write')).rejects.toMatchObject({ code: 'NO_FUNDS', executed: 'no' })
-  await expect(sell('a write through the node')).rejects.toMatchObject({ executed: 'unknown' })
+  await expect(sell('a write in outside')).rejects.toMatchObject({ executed: 'unknown' })
 })
 
 test('a call that is refused before it leaves has not been executed', async () => {

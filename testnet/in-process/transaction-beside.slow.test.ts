@@ -1,7 +1,7 @@
-// Transactions whose code also writes through the node, and that have to run again.
+// Transactions whose code also writes through the node, in `outside`, and that have to run again.
 
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Actor, currentCall, type MeshNode, type Transaction } from '../../node/index.ts'
+import { Actor, type MeshNode, outside, type Transaction } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 type Code = (refs: Pick<Transaction, 'actor'>) => Promise<unknown>
@@ -43,10 +43,7 @@ const fees = (node: Pick<MeshNode, 'actor'>) => node.actor(Purse, 'fees')
 const WRITES = {
   call: (node) => fees(node).add(1),
   send: (node) => fees(node).send.add(1),
-  transaction: (node) => {
-    const transact = () => node.transaction((tx) => fees(tx).add(1))
-    return currentCall()?.outside(transact) ?? transact()
-  },
+  transaction: (node) => node.transaction((tx) => fees(tx).add(1)),
 } satisfies Record<string, (node: MeshNode) => Promise<unknown>>
 
 /** Begins an older transaction, which aborts whichever transaction has locked `ada` when `abort` is called. */
@@ -80,7 +77,7 @@ describe.each([1, 3])('[write-beside-forbids-retry] on %i peers', (peers) => {
       const { node, abort, coins } = await stage(peers)
       const transfer = run(node, async (refs) => {
         await refs.actor(Purse, 'ada').add(1)
-        await write(node)
+        await outside(() => write(node))
         await abort()
       })
       await expect(transfer).rejects.toMatchObject(REFUSED)
@@ -94,7 +91,7 @@ describe.each([1, 3])('[write-beside-forbids-retry] on %i peers', (peers) => {
         await refs.actor(Purse, 'ada').add(1)
         await abort()
         await later.promise
-        await fees(node).add(1)
+        await outside(() => fees(node).add(1))
       })
       const refused = expect(transfer).rejects.toMatchObject(REFUSED)
       await mesh.advance('1 second')
@@ -110,7 +107,7 @@ describe.each([1, 3])('[write-beside-forbids-retry] on %i peers', (peers) => {
         await refs.actor(Purse, 'ada').add(1)
         await Promise.all([fees(node).coins(), node.kv.get('key'), node.hasActor(Purse, 'fees')])
         if (++attempts === 1) await abort()
-        else await fees(node).add(1)
+        else await outside(() => fees(node).add(1))
       })
       expect(await coins()).toEqual([101, 1])
     })
@@ -120,7 +117,7 @@ describe.each([1, 3])('[write-beside-forbids-retry] on %i peers', (peers) => {
     const { node, abort } = await stage(peers)
     const writing = script(async (refs) => {
       await refs.actor(Purse, 'ada').add(1)
-      await node.kv.put('key', 1)
+      await outside(() => node.kv.put('key', 1))
     })
     let attempts = 0
     const transfer = node.transaction(async (tx) => {
@@ -135,7 +132,7 @@ describe.each([1, 3])('[write-beside-forbids-retry] on %i peers', (peers) => {
     const { mesh, node, abort, coins } = await stage(peers)
     const transfer = script(async (refs) => {
       await refs.actor(Purse, 'ada').add(1)
-      await fees(node).add(1)
+      await outside(() => fees(node).add(1))
       await abort()
     })
     await node.actor(Purse, 'root').send.transact(transfer)

@@ -1,7 +1,7 @@
 // Who is in a transaction, when a batcher runs the work of one request in the asynchronous context of another.
 
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { Actor, type ActorRef, type Transaction } from '../../node/index.ts'
+import { Actor, type ActorRef, outside, type Transaction } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
 class Purse extends Actor {
@@ -84,7 +84,7 @@ describe.each([
 ])('with %i peers, a transaction that %s', (peers, outcome) => {
   const own = outcome === 'fails' ? 10 : 11
 
-  test('[only-tx-joins]: leaves the work of strangers alone that runs in the context of its function', async () => {
+  test('[only-tx-joins]: leaves the work of strangers alone that its function starts in `outside`', async () => {
     const { mesh, node, purse, coins, batcher } = await stage(peers)
     const strangers = Promise.all([
       batcher.add(() => purse('called').add(5)),
@@ -95,7 +95,7 @@ describe.each([
     ])
     const ended = node.transaction(async (tx) => {
       await tx.actor(Purse, 'own').add(1)
-      await batcher.flush()
+      await outside(() => batcher.flush())
       end(outcome)
     })
     expect(await outcomeOf(ended)).toBe(outcome)
@@ -150,7 +150,7 @@ describe.each([
   test('[bypassed-is-loud]: says so if its function has called actors, and none through tx', async () => {
     const { node, purse } = await stage(peers)
     const forgetful = async (): Promise<void> => {
-      await purse('ada').add(1)
+      await purse('ada').coins()
       end(outcome)
     }
     // @ts-expect-error: the function takes no tx
@@ -159,10 +159,9 @@ describe.each([
     expect(await outcomeOf(purse('root').transact(script(forgetful)))).toMatch('this.context.actor')
     const below = node.transaction((tx) => tx.actor(Purse, 'root').plain(script(forgetful)))
     expect(await outcomeOf(below)).toMatch('this.context.actor')
-    expect(await purse('ada').coins()).toBe(13)
   })
 
-  test('[node-is-never-undone]: leaves the work of strangers alone that runs in the context of its method', async () => {
+  test('[node-is-never-undone]: leaves the work of strangers alone that its method starts in `outside`', async () => {
     const { mesh, node, purse, coins, batcher } = await stage(peers)
     const heir = await purse('called').heir()
     const strangers = Promise.all([
@@ -174,7 +173,7 @@ describe.each([
     ])
     const flushing = script(async ({ context }) => {
       await context.actor(Purse, 'own').add(1)
-      await batcher.flush()
+      await outside(() => batcher.flush())
       end(outcome)
     })
     expect(await outcomeOf(purse('root').transact(flushing))).toBe(outcome)
@@ -182,6 +181,14 @@ describe.each([
     await mesh.advance('1s')
     expect(await coins('own', 'called', 'sent', 'heir')).toEqual([own, 15, 15, 15])
     expect([(await node.kv.get('key'))?.value, await node.hasActor(Purse, 'created')]).toEqual([5, true])
+  })
+
+  test('[node-write-is-refused]: a stranger whose write runs in the context of its method is told so', async () => {
+    const { purse, coins, batcher } = await stage(peers)
+    const stranger = batcher.add(() => purse('called').add(5)).catch((error: unknown) => error)
+    expect(await outcomeOf(purse('root').transact(script(() => batcher.flush())))).toMatch('a batcher')
+    expect(await stranger).toMatchObject({ code: 'BAD_STATE_CHANGE', executed: 'no' })
+    expect(await coins('called')).toEqual([10])
   })
 
   test('has the requests through all references of its method, also in the context of another actor', async () => {
@@ -274,7 +281,7 @@ test('a function that waits for its own lock through a reference of the node is 
   const ended = outcomeOf(
     node.transaction(async (tx) => {
       await tx.actor(Purse, 'ada').add(1)
-      await purse('ada').add(5)
+      await outside(() => purse('ada').add(5))
     }),
   )
   for (let ms = 0; ms < 6000; ms += 100) await mesh.advance(100)

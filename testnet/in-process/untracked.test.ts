@@ -81,7 +81,9 @@ test('each function of the node that is not tracked forbids the rerun, a write e
 }, async () => {
   const mesh = await stage()
   const ofKv = Object.keys(mesh.kv).map((name) => `kv.${name}`)
-  const paths = [...OPERATION_NAMES, ...ofKv, 'on'].filter((path) => USES.get(`node.${path}`) !== 'tracked')
+  const paths = [...OPERATION_NAMES, ...ofKv, 'on'].filter(
+    (path) => !USES.get(`node.${path}`)?.startsWith('tracked'),
+  )
   expect(paths.length).toBeGreaterThan(40)
   const pointless = Symbol('an argument that no function takes')
   for (const path of paths) {

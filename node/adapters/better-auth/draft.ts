@@ -16,7 +16,16 @@
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ActorError, Bypass, currentCall, MeshError, type MeshNode, type Transaction } from '../../index.ts'
+import { tryGetCurrentAuthEndpointContext } from '@better-auth/core/context'
+import {
+  ActorError,
+  Bypass,
+  currentCall,
+  MeshError,
+  type MeshNode,
+  outside,
+  type Transaction,
+} from '../../index.ts'
 import {
   AuthUser,
   CONFLICT,
@@ -108,8 +117,13 @@ const isRestricting = ({ onDelete }: ForeignKey): boolean =>
 export const asApp = <Result>(write: () => Promise<Result>): Promise<Result> =>
   currentCall()?.outside(write) ?? write()
 
-/** Changes records. The mesh cannot tell a repeat of that, so a method that has called Better Auth must not run again. */
+/**
+ * Changes records. The mesh cannot tell a repeat of that, so a method that has called Better Auth must not run again. A read or a
+ * transaction may only look a session up, which renews or removes it from time to time [node-write-is-refused].
+ */
 export async function changing<Result>(write: () => Promise<Result>): Promise<Result> {
+  if (Bypass.refusing && tryGetCurrentAuthEndpointContext()?.path === '/get-session') return outside(write)
+  Bypass.checkWrite('a write of Better Auth')
   await currentCall()?.forbidRerun('Better Auth')
   return asApp(write)
 }

@@ -6,12 +6,12 @@
 //
 // - [chunks-before-their-users] No record is stored before the chunks that it names. So whoever finds a checkpoint can read
 //   it, and whoever finds a list of chunks need not ask for those below it.
-// - [saver-calls-stand-alone] No call belongs to the method, step or transaction in which the graph runs. After a crash, a
+// - [saver-calls-stand-alone] No call belongs to the method or step in which the graph runs. After a crash, a
 //   graph goes on with its next checkpoint, which the mesh must not take for a repeat of the first.
 // - [latest-has-no-child] A thread goes on from a checkpoint without a child. LangGraph makes IDs from the clock, so the highest
 //   one alone would lose the turns of a server whose clock is behind.
 
-import { currentCall, MeshError, type MeshNode } from '../../index.ts'
+import { Bypass, currentCall, MeshError, type MeshNode } from '../../index.ts'
 import {
   type Address,
   type AnyRecord,
@@ -37,6 +37,9 @@ import { type RunAttempt, takesInput } from './runs.ts'
 /** [saver-calls-stand-alone] */
 const outside = <Result>(work: () => Promise<Result>): Promise<Result> =>
   currentCall()?.outside(work) ?? work()
+
+/** Throws in a transaction or a read, whose throw would leave the write in place [node-write-is-refused]. */
+const refuseIfUnchanging = (): void => Bypass.checkWrite('a write of LangGraph')
 
 /** With the largest chunks, an answer has 4 MiB. */
 const CHUNKS_PER_QUERY = 256
@@ -91,6 +94,7 @@ export class GraphThreads {
 
   /** Writes that come while one of their thread is under way go together. Thousands of parallel tasks would time out otherwise. */
   write(record: ThreadRecord, chunks: ChunkSet, writer: Writer): Promise<void> {
+    refuseIfUnchanging()
     const isIdle = !this.#waiting.has(writer)
     const queue = this.#waiting.get(writer) ?? []
     this.#waiting.set(writer, queue)
@@ -99,11 +103,13 @@ export class GraphThreads {
     return written
   }
 
-  begin(thread: string, run: string): Promise<Begun> {
+  async begin(thread: string, run: string): Promise<Begun> {
+    refuseIfUnchanging()
     return outside(() => this.#thread(thread).begin(thread, run))
   }
 
   async delete(thread: string): Promise<void> {
+    refuseIfUnchanging()
     await outside(() => this.#thread(thread).drop())
     for (let hasMore = true; hasMore;) hasMore = await outside(() => this.#thread(thread).sweep())
   }

@@ -89,7 +89,7 @@ export const notAwaited = (actor: ActorKey, method: string): Error =>
 export const wroteBeside = (target: string): Error =>
   new MeshError(
     'AMBIGUOUS_RERUN',
-    `the transaction had to run again, but its code has written through the node, to ${target}, and would do that twice. That write stays, and the transaction has changed nothing. Make the write through tx, or through this.context in a method, also in helpers. Or make it after the transaction. If the called method only reads, give it read: true`,
+    `the transaction had to run again, but its code has written through the node, in outside(), to ${target}, and would do that twice. That write stays, and the transaction has changed nothing. Make the write through tx, or through this.context in a method, also in helpers. Or make it after the transaction. If the called method only reads, give it read: true`,
   )
 
 export const keyReused = (): Error =>

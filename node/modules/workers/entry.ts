@@ -5,7 +5,7 @@ import { MeshError } from '../../api/errors.ts'
 
 export { Actor } from '../../api/actor.ts'
 export { Bypass } from '../../api/bypass.ts'
-export { currentCall } from '../../api/current-call.ts'
+export { currentCall, outside } from '../../api/current-call.ts'
 export { defineMesh } from '../../api/definition.ts'
 export { ActorError, MeshError, PublicError } from '../../api/errors.ts'
 export { snapshot } from '../../api/snapshot.ts'
