@@ -14,6 +14,7 @@ interface Options extends CommonOptions {
   readonly all: boolean
   readonly like?: number
   readonly force?: boolean
+  readonly anew?: boolean
 }
 type ListedLetter = AnswerOf<'POST /v1/dead-letters'>[number]
 type Group = AnswerOf<'POST /v1/dead-letters/groups'>[number]
@@ -31,19 +32,18 @@ const retryCommand: CommandSpec = {
   usage: 'retry [ids...]',
   summary: 'Run dead letters again.',
   details:
-    'One that fails again returns with another ID. A send that later ones have overtaken returns without having run. A workflow continues at its failed step. One whose retry would repeat a write stays, and the exit code is then 1.',
+    'One that fails again returns with another ID. A send that later ones have overtaken returns without having run. A workflow continues at its failed step, and a method after its last once. One whose retry would repeat a write stays, and the exit code is then 1.',
   options: (command) => {
-    choiceOptions(command).option(
-      '--force',
-      'also those that repeat writes, and sends that later ones have overtaken',
-    )
+    choiceOptions(command)
+      .option('--force', 'also those that repeat writes, and sends that later ones have overtaken')
+      .option('--anew', 'forget the stored answers, and run the works of once again')
   },
   async run(run) {
-    const { dataDir, force } = run.options<Options>()
+    const { dataDir, force, anew } = run.options<Options>()
     const ids = await chosenIds(run)
     const { retried, refused } = await run.services
       .control(dataDir)
-      .send('POST /v1/dead-letters/retry', { ids, force })
+      .send('POST /v1/dead-letters/retry', { ids, force, anew })
     const left = refused.map(({ id, why }) => wrap(`left ${id}: ${why}`, '  ', ''))
     run.print({ retried, refused }, () => `retried ${count(retried.length, 'dead letter')}\n${left.join('')}`)
     return refused.length > 0 ? EXIT.failed : undefined

@@ -217,7 +217,7 @@ export const OF_ANY_PEER = {
   'admin.deadLetters.retry': {
     kind: 'once',
     run: ({ runtime }, ids, options) => runtime.deadLetters.retry(ids, options),
-    route: ['POST /v1/dead-letters/retry', ids, force],
+    route: ['POST /v1/dead-letters/retry', ids, fields({ force: optional(flag), anew: optional(flag) })],
   },
   'admin.deadLetters.drop': {
     kind: 'once',

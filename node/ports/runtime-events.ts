@@ -71,8 +71,15 @@ export interface RuntimeLogger {
 
 export const silent: RuntimeLogger = { info: () => {}, warn: () => {} }
 
-export const whatFollows = ({ willRetry }: { readonly willRetry: boolean }): string =>
-  willRetry ? 'will be retried' : 'becomes a dead letter (see "mesh dead-letters")'
+/** Ends the warning about failed work, after "and". `anchor`: the `once` from which a retry goes on, if there is one. */
+export function whatFollows({ willRetry }: { readonly willRetry: boolean }, anchor?: string): string {
+  const next = willRetry ? 'will be retried' : 'becomes a dead letter (see "mesh dead-letters")'
+  return anchor === undefined ? next : `${next}. ${goesOnFrom(anchor)}`
+}
+
+/** For a warning or a dead letter [retry-goes-on-after-once]. */
+export const goesOnFrom = (anchor: string): string =>
+  `A retry goes on from ${anchor}, and gets the same answers up to there`
 
 export function reportSend(
   logger: RuntimeLogger,

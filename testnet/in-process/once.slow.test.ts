@@ -242,12 +242,13 @@ test('a write does not wait for a work beside it', async () => {
   expect(mesh.now - before).toBeLessThan(1000)
 })
 
-test('the retry after a throw begins anew, and runs the work under the same key', async () => {
+test('the retry after a throw inside a work runs that work again, under the same key', async () => {
   const keys: string[] = []
   const { mesh, shop } = await stage(async ({ context }) => {
-    const attempt = await context.once('pay', () => keys.push(context.idempotencyKey))
-    if (attempt === 1) throw new Error('no paper')
-    return attempt
+    return context.once('pay', () => {
+      if (keys.push(context.idempotencyKey) === 1) throw new Error('no paper')
+      return keys.length
+    })
   })
   await shop.send.run()
   await mesh.advance('2s')

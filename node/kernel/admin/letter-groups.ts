@@ -5,12 +5,13 @@ import { must } from '../../../mesh/invariant.ts'
 import type { DeadLetterGroup } from '../../api/dead-letters.ts'
 import { joinWrites, type Writes } from '../call/writes.ts'
 import { THROWN_IN } from '../messages/remote-error.ts'
-import { BEFORE_REPEATS, type FailedWork } from '../task-queue/failed-work.ts'
+import { errorIn, type FailedWork } from '../task-queue/failed-work.ts'
 
 type GroupedLetter = Pick<FailedWork, 'target' | 'method' | 'cause' | 'code'> & {
   readonly id: number
   readonly at: number
   readonly repeats?: Writes
+  readonly goesOnFrom?: string | undefined
 }
 
 /** A word, which may be a UUID, an address or a host name. Splitting by it leaves the words at the odd places. */
@@ -28,8 +29,8 @@ const RARE = 0.05
 export function groupLetters(letters: readonly GroupedLetter[]): readonly DeadLetterGroup[] {
   const byMethod = Map.groupBy(
     letters,
-    ({ target, method, code, repeats }) =>
-      `${typeOfActor(target)} ${method} ${code} ${repeats === undefined}`,
+    ({ target, method, code, repeats, goesOnFrom }) =>
+      `${typeOfActor(target)} ${method} ${code} ${repeats === undefined} ${goesOnFrom === undefined}`,
   )
   return [...byMethod.values()]
     .flatMap(byCause)
@@ -49,7 +50,7 @@ function byCause(letters: readonly GroupedLetter[]): readonly (readonly GroupedL
 /** The cause, with gaps for IDs and the actor's name. The first word always stays, because it is the class of the error. */
 function patternOf({ cause, target }: GroupedLetter): string {
   const name = nameOfActor(target)
-  const [error = ''] = cause.split(BEFORE_REPEATS) // The writes name other actors, which differ from letter to letter.
+  const error = errorIn(cause) // The writes and the works have names that differ from letter to letter.
   const [message = ''] = error.split(THROWN_IN) // One fault in many workers is one cause.
   return message
     .split(WORD, MOST_PARTS)
@@ -59,6 +60,7 @@ function patternOf({ cause, target }: GroupedLetter): string {
 
 function groupOf(letters: readonly GroupedLetter[]): DeadLetterGroup {
   const { target, method, code } = must(letters[0], 'the first letter of a group')
+  const goesOnFrom = letters.at(-1)?.goesOnFrom
   const times = letters.map(({ at }) => at)
   const repeats = joinWrites(...letters.map((letter) => letter.repeats))
   return {
@@ -67,6 +69,7 @@ function groupOf(letters: readonly GroupedLetter[]): DeadLetterGroup {
     cause: commonText([...new Set(letters.map(({ cause }) => cause))]),
     code,
     ...(repeats && { repeats }),
+    ...(goesOnFrom && { goesOnFrom }),
     ids: letters.toSorted((a, b) => a.at - b.at).map(({ id }) => id),
     firstAt: Math.min(...times),
     lastAt: Math.max(...times),

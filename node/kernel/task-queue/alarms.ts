@@ -199,7 +199,8 @@ export class Alarms {
         : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error, answer)],
     )
     const event = { actor, id, method, attempt, willRetry, error }
-    void Promise.resolve(event).then(services.alarmFailed) // Detached, so that a listener's error cannot stop the alarms.
+    // Detached, so that a listener's error cannot stop the alarms.
+    void Promise.resolve().then(() => services.alarmFailed(event, answer.goesOnFrom))
   }
 
   /** A repeating alarm adds no dead letter beyond its actor's share of the outbox, which would otherwise grow without bound. */

@@ -32,6 +32,8 @@ const rerunAfter = (steps: readonly StepEntry[], tick: number): readonly StepEnt
 interface RetryOutlook {
   /** The writes that the retry may repeat [repeat-needs-force]. */
   readonly repeats: Writes
+  /** Where the last of the steps that run again goes on [retry-goes-on-after-once]. */
+  readonly goesOnFrom: string | undefined
   /** The task numbers of the failed attempts whose steps are sure to run again. */
   readonly numbers: readonly number[]
 }
@@ -54,6 +56,7 @@ export function outlookOf(
   ])
   return {
     repeats: joinWrites(...rerunAfter(steps, lastKept).map(({ repeats }) => repeats)),
+    goesOnFrom: rerunAfter(steps, lastKept).findLast(({ goesOnFrom }) => goesOnFrom)?.goesOnFrom,
     numbers: numbers.flatMap((n) => n || []),
   }
 }

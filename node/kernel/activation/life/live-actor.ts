@@ -61,6 +61,7 @@ import { deletionOf, isAdminCall } from '../run/system-calls.ts'
 import { tooManyAnswers } from '../shared/backlog.ts'
 import { isSend } from '../shared/callers.ts'
 import { type Drain, LAST_READS_MS, LONG_CALL_MS, tenureKey } from '../shared/drain.ts'
+import { hasReruns } from './half-done.ts'
 
 /** A restore waits this long for a running method, and then interrupts it. A send or an alarm has no time limit of its own. */
 const HANGING_MS = 10_000
@@ -333,7 +334,7 @@ export class LiveActor {
   /** Companions and half-done calls would not wait in the mailbox, and a long read would be interrupted. */
   get #hasHadItsTurn(): boolean {
     if (this.executor.isWanted !== true || !this.#isServing || isStandIn(this.#init.entry)) return false
-    if (this.log.absence !== undefined || this.log.taskQueue.callCount > 0) return false
+    if (this.log.absence !== undefined || hasReruns(this.log)) return false
     return !this.#isWriting && !this.isBusy && !this.companions.some(({ isBusy }) => isBusy)
   }
 

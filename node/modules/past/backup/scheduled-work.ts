@@ -32,8 +32,13 @@ export function scheduledWorkOf(taskQueue: TaskQueue, now: number): readonly Tas
   })
   for (const workflow of workflowsIn(taskQueue).all()) {
     const { head, steps } = workflow
-    // Steps lose their numbers, which belong to the old incarnation.
-    const unnumbered = Array.from(steps.values(), (step) => ({ ...step, n: 0, interruptedN: undefined }))
+    // Steps lose their numbers, which belong to the old incarnation, and with them their trails.
+    const unnumbered = Array.from(steps.values(), (step) => ({
+      ...step,
+      n: 0,
+      interruptedN: undefined,
+      goesOnFrom: undefined,
+    }))
     changes.push(removeWorkflow(head.id), storeHead(isStillAsleep(workflow, now) ? head : parked(head)))
     changes.push(...storeSteps(head.id, unnumbered))
   }

@@ -37,30 +37,33 @@ export function DeadLetters({ letters: [groups, look] }) {
 }
 
 /** They act on the letters that were shown, and on none that arrives while the question is open. */
-function Buttons({ ids, what, which = '', code, repeats, setAsked }) {
+function Buttons({ ids, what, which = '', code, repeats, goesOnFrom, setAsked }) {
   const force = code === 'OVERTAKEN' || repeats !== undefined
-  const retry = async () => {
-    const { retried, refused } = await ask('dead-letters/retry', { ids, force })
+  const retry = (anew) => async () => {
+    const { retried, refused } = await ask('dead-letters/retry', { ids, force, anew })
     if (refused.length === 0) return
     throw new Error(
       `${plural(retried.length, 'dead letter')} retried, and ${refused.length} left. For ${refused[0].id}, ${refused[0].why}.`,
     )
   }
+  const anewQuestion = `Retry ${what} anew? The stored answers are forgotten, so the work of each once runs again, up to ${goesOnFrom}. ${force ? noteOf(code, repeats) : ''}`
   const drop = () => ask('dead-letters/drop', { ids })
-  return html`<button onClick=${() => setAsked({ text: `Retry ${what}? ${noteOf(code, repeats)}`, act: retry })}>Retry${which}${repeats && ' anyway'}</button>
+  return html`<button onClick=${() => setAsked({ text: `Retry ${what}? ${noteOf(code, repeats, goesOnFrom)}`, act: retry(false) })}>Retry${which}${repeats && ' anyway'}</button>
+    ${goesOnFrom && html`<button onClick=${() => setAsked({ text: anewQuestion, act: retry(true) })}>Retry${which} anew</button>`}
     <button onClick=${() => setAsked({ text: `Delete ${what}? That work will never run.`, act: drop })}>Drop${which}</button>`
 }
 
-function noteOf(code, repeats) {
+function noteOf(code, repeats, goesOnFrom) {
   if (repeats)
     return `These writes happen a second time, unless you have undone them: ${repeats.join(', ')}. A send also runs if later ones have overtaken it.`
   if (code === 'OVERTAKEN') return 'Later sends have taken effect, so an old value may replace a new one.'
+  if (goesOnFrom) return `The work goes on from ${goesOnFrom}, and gets the same answers up to there.`
   return 'A workflow continues at its failed step.'
 }
 
-function Group({ type, method, cause, code, repeats, ids, firstAt, lastAt, setAsked }) {
+function Group({ type, method, cause, code, repeats, goesOnFrom, ids, firstAt, lastAt, setAsked }) {
   const [isOpen, setOpen] = useState(false)
-  const actions = { setAsked, code, repeats }
+  const actions = { setAsked, code, repeats, goesOnFrom }
   const span = [...new Set([time(firstAt), time(lastAt)])].join(' to ')
   return html`<li class="cause">
     ${badge('bad', ids.length.toLocaleString('en'))}
