@@ -39,6 +39,8 @@ export interface KnownType extends TypeEntry {
   readonly firstEpoch?: number
   /** Where the deletions were recorded whose tombstones are gone. */
   readonly forgotten?: readonly Forgotten[]
+  /** Since mesh version 3: a stamp that no deletion without a tombstone is above [forgotten-deletion-refuses]. */
+  readonly forgottenUpTo?: number
   /** Rises when records are lost, or dropped without tombstones. */
   readonly resets?: number
   /** The latest pass over its states. */

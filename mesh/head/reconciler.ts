@@ -16,7 +16,7 @@ import type { Force, LogMessage } from '../messages.ts'
 import type { MeshParts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
 import { isNeeded } from '../registry/apply.ts'
-import { dueErasure, isCompacted } from '../registry/erasure.ts'
+import { dueErasure, isCompacted, starterOf } from '../registry/erasure.ts'
 import { isMisplaced, needsOwner } from '../registry/owners.ts'
 import {
   journalsLeftBy,
@@ -500,7 +500,7 @@ export class Reconciler {
     const due = dueErasure(state, wall, settings.eraseEveryMs)
     const isRunning = left === undefined || this.#parts.follower.term < term
     if (isCompacted(state)) this.#issue('erase', { kind: 'compacted', term: 0 })
-    else if (due && !isRunning) this.#issue('erase', due)
+    else if (due && !isRunning && starterOf(state) === undefined) this.#issue('erase', due)
   }
 
   #hasGrown(): boolean {

@@ -1,12 +1,12 @@
 // An erasure removes from all files what the mesh no longer needs, such as the data of deleted actors.
 //
-// 1. `erase`: the open journals are rolled.
+// 1. `erase`: the open journals are rolled. Before it, a host has the dead letters erased that were kept until now.
 // 2. `inspected`: one peer goes through the older journals, and condemns those with erased data. Their shards' owners compact
 //    them. For shards without an owner, that peer does it, with `lend` and `copied`.
 // 3. `compacted`: the head begins new terms, until replicas retire the registry's log, too.
 // 4. `purged`: each peer has rewritten the files that had the retired logs (node/modules/erasure/eraser.ts).
 //
-// - [deletion-is-reported] The head begins an erasure only if one is needed, so a mesh at rest writes nothing. A host reports
+// - [deletion-is-reported] The mesh begins an erasure only if one is needed, so a mesh at rest writes nothing. A host reports
 //   its deletions with `erasable` before it hands a shard over. A host that is lost is assumed to have made some.
 // - [erasure-covers-all-journals] Step 2 ends only when every older journal is inspected, and no condemned one is left that
 //   could be compacted. One that nobody can copy does not hold up the others: steps 3 and 4 are repeated once it is gone.
@@ -16,6 +16,7 @@
 //   writer since. Otherwise a copy would hide a newer state.
 
 import { type BootId, compareIds, isAttached, type PeerId } from '../ids.ts'
+import { LAWS_VERSION } from '../versions.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   CommandOf,
@@ -88,7 +89,14 @@ export function unpurgedPeers({ erasure, peers, access }: RegistryState): readon
   return [...unpurged]
 }
 
-/** The erasure that the head has to begin by itself at that time, if any [deletion-is-reported]. */
+/**
+ * The host that begins automatic erasures, because it has to call an actor first [sends-outlast-own-deletion]. Undefined: the head
+ * begins them.
+ */
+export const starterOf = (state: RegistryState): BootId | undefined =>
+  state.version >= LAWS_VERSION ? inspectorOf(state) : undefined
+
+/** The erasure that the mesh has to begin by itself at that time, if any [deletion-is-reported]. */
 export function dueErasure(
   { erasure }: RegistryState,
   wall: number,

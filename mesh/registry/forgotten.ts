@@ -1,9 +1,25 @@
 // What the registry remembers of deletions whose tombstones are gone: where they were recorded. A cursor of the change feed
 // that has passed these places has missed none of them, however old it is. Any other is refused [cursor-expires].
+// The registry also remembers up to which stamp they were made, for the sends that are older [forgotten-deletion-refuses].
 
 import type { Forgotten } from '../capabilities.ts'
+import { LAWS_VERSION } from '../versions.ts'
 import type { RegistryTable } from './state.ts'
 import type { Deletion, JournalEntry } from './types.ts'
+
+/** A tombstone stays for 25 hours, of which one is the margin for clocks. */
+const TOMBSTONE_SURELY_MS = 24 * 3600_000
+
+/** Notes that the type has lost the tombstones of deletions up to `stamp`. Default: it has lost an expired one. */
+export function forgetUpTo(
+  table: RegistryTable,
+  type: string,
+  stamp = table.stamp - TOMBSTONE_SURELY_MS,
+): void {
+  const known = table.shards.types.get(type)
+  if (table.version >= LAWS_VERSION && known !== undefined && stamp > (known.forgottenUpTo ?? 0))
+    table.shards.types.set(type, { ...known, forgottenUpTo: stamp })
+}
 
 export function forget(table: RegistryTable, deletions: readonly Deletion[]): void {
   for (const [type, its] of Map.groupBy(deletions, ([type]) => type)) {
@@ -25,6 +41,7 @@ export function forget(table: RegistryTable, deletions: readonly Deletion[]): vo
         : [[ordinal, block, endedBefore ?? table.nextOrdinal]]
     })
     table.shards.types.set(type, { ...known, forgotten })
+    forgetUpTo(table, type)
   }
 }
 

@@ -186,7 +186,7 @@ export const OF_ANY_PEER = {
     kind: 'once',
     run: (parts, type) =>
       deleteType(
-        parts.driver,
+        parts.runtime.parts,
         parts.runtime.deadLetters,
         type === REMOVED_CONSUMERS_TYPE ? type : appTypeName(parts, type),
       ),

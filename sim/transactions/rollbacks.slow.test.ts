@@ -155,7 +155,7 @@ test('the deletion of a primary says for whom it waits, and ends when that type 
   await mesh.clock.run(1000)
   const refused = app().call('User', 'x', 'add', [0], { timeoutMs: 1000 })
   await expect(mesh.await(refused)).rejects.toThrow('its deletion waits until Order/x')
-  await mesh.await(deleteType(mesh.node('a').peer, app().deadLetters, 'Order'))
+  await mesh.await(deleteType(app().parts, app().deadLetters, 'Order'))
   await mesh.await(deleted)
   await mesh.await(call('User', 'add', 1))
   expect(await cents('User')).toBe(11)

@@ -69,7 +69,19 @@ async function stage() {
   }
   const ada = mesh.actor(Customer, 'ada')
   const move = () => ada.with({ idempotencyKey: 'move' }).move(ADDRESS)
-  return { mesh, node: mesh.node, ada, bob: mesh.actor(Customer, 'bob'), move, isInLogs, peerOf }
+  const { node } = mesh
+  /** Lets the time pass after which the mesh erases by itself, and waits for that erasure. */
+  const nextErasure = async (): Promise<void> => {
+    const { at } = await node.admin.actors.erase({ check: true })
+    // `advance` moves only the clock of the actors.
+    for (const { clock, driver } of mesh.peers.map(peerOf)) {
+      const ahead = clock.wall() - clock.now() + driver.settings.eraseEveryMs
+      vi.spyOn(clock, 'wall').mockImplementation(() => clock.now() + ahead)
+    }
+    const isOver = (outcome: EraseOutcome) => outcome.at !== at && outcome.done
+    while (!isOver(await node.admin.actors.erase({ check: true }))) await mesh.advance('1 second')
+  }
+  return { mesh, node, ada, bob: mesh.actor(Customer, 'bob'), move, isInLogs, peerOf, nextErasure }
 }
 
 test('an erasure takes state, history, answers and notices out of all logs, and a repeat does not run again', async () => {
@@ -161,17 +173,7 @@ test.each([0, 1, 2])('peer %i is named while it is away, and erases when it retu
 })
 
 test('an idle mesh erases by itself: first the state, and after their time the answers and the name', async () => {
-  const { mesh, node, ada, move, isInLogs, peerOf } = await stage()
-  const nextErasure = async (): Promise<void> => {
-    const { at } = await node.admin.actors.erase({ check: true })
-    // `advance` moves only the clock of the actors.
-    for (const { clock, driver } of mesh.peers.map(peerOf)) {
-      const ahead = clock.wall() - clock.now() + driver.settings.eraseEveryMs
-      vi.spyOn(clock, 'wall').mockImplementation(() => clock.now() + ahead)
-    }
-    const isOver = (outcome: EraseOutcome) => outcome.at !== at && outcome.done
-    while (!isOver(await node.admin.actors.erase({ check: true }))) await mesh.advance('1 second')
-  }
+  const { mesh, node, ada, move, isInLogs, nextErasure } = await stage()
   await move()
   await ada.move('Elm Street')
   await node.deleteActor(Customer, 'ada')
@@ -182,6 +184,31 @@ test('an idle mesh erases by itself: first the state, and after their time the a
   await nextErasure()
   expect([await isInLogs(ADDRESS), await isInLogs('Customer/ada')]).toEqual([false, false])
 })
+
+sweep(['at once', 'a retry has failed', 'a crash', 'a next actor has a letter'])(
+  '[letters-go-before-erasure]: an automatic erasure leaves no byte of the sends of an actor that deleted itself: %s',
+  async (when) => {
+    const { mesh, node, ada, isInLogs, nextErasure } = await stage()
+    const { deadLetters } = node.admin
+    await ada.leave(ADDRESS)
+    await mesh.advance('1 minute')
+    const letters = await deadLetters.list()
+    expect(letters).toMatchObject([{ args: [ADDRESS] }]) // [sends-outlast-own-deletion]
+    const hasNext = when === 'a next actor has a letter'
+    if (hasNext) await ada.tell('bob', 'Elm Street')
+    if (when === 'a retry has failed') await deadLetters.retry([letters[0]!.id], { force: true })
+    for (const peer of when === 'a crash' ? mesh.peers : []) {
+      await mesh.crash(peer)
+      await mesh.restart(peer)
+    }
+    await mesh.advance('1 minute')
+    expect(await isInLogs(ADDRESS)).toBe(true)
+    await nextErasure()
+    expect(await isInLogs(ADDRESS)).toBe(false)
+    const stub = { code: 'ERASED', args: [] }
+    expect(await deadLetters.list()).toMatchObject(hasNext ? [stub, { args: ['Elm Street'] }] : [stub])
+  },
+)
 
 test('an erasure needs no class, and keeps states and alarms for its return', async () => {
   const { mesh, node, bob, move, isInLogs } = await stage()

@@ -130,6 +130,19 @@ export const calledBack = (key: ActorKey): MeshError<'NOT_FOUND'> =>
     { wasDeleted: true },
   )
 
+export const sentToDeleted = (key: ActorKey): MeshError<'NOT_FOUND'> =>
+  new MeshError(
+    'NOT_FOUND',
+    `${key} was deleted before this send arrived, and the send does not create it anew. Let the sender stop before you delete its target`,
+    { wasDeleted: true },
+  )
+
+export const maybeDeletedSince = (key: ActorKey): MeshError<'NOT_FOUND'> =>
+  new MeshError(
+    'NOT_FOUND',
+    `this send has waited for so long that the mesh no longer knows whether ${key} was deleted meanwhile. If it was not, retry the dead letter, which may create that actor. Otherwise drop the letter`,
+  )
+
 export const notFound = (
   key: ActorKey,
   creates: ReadonlySet<string>,

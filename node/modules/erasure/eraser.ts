@@ -19,6 +19,7 @@ import type { EraseOptions, EraseOutcome } from '../../api/admin.ts'
 import { MeshError } from '../../api/errors.ts'
 import { checkOptions, FLAG } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
+import type { DeadLetters } from '../../kernel/admin/dead-letters.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
 import type { HostParts } from '../../kernel/host/residents.ts'
@@ -30,6 +31,7 @@ import type { Queries } from '../queries/queries.ts'
 import { evacuate } from './evacuation.ts'
 import { Inspector } from './inspector.ts'
 import { eraseKeptData } from './kept-data.ts'
+import { Starter } from './starter.ts'
 
 /** Enough to rewrite a few gigabytes. */
 const DEFAULT_WAIT_MS = 10 * 60_000
@@ -46,16 +48,20 @@ export class Eraser implements Module {
   readonly #parts: KernelParts
   readonly #past: Past
   readonly #queries: Queries
+  readonly #deadLetters: DeadLetters
+  readonly #starter: Starter
   readonly #recheck: Debounce
   readonly #retry: Debounce
   readonly #deferred: Debounce
   #isPurging = false
   #stopped = false
 
-  constructor({ parts }: Kernel, past: Past, queries: Queries) {
+  constructor({ parts, deadLetters }: Kernel, past: Past, queries: Queries) {
     this.#parts = parts
     this.#past = past
     this.#queries = queries
+    this.#deadLetters = deadLetters
+    this.#starter = new Starter(parts, deadLetters)
     this.#recheck = new Debounce(parts.clock, RECHECK_MS, () => this.registryChanged())
     this.#deferred = new Debounce(parts.clock, DEFERRED_MS, () => this.registryChanged())
     this.#retry = new Debounce(parts.clock, RETRY_MS, () => this.#purgeEnded())
@@ -71,6 +77,7 @@ export class Eraser implements Module {
     if (check) await mesh.catchUp()
     else {
       await eraseKeptData(this.#parts, this.#queries)
+      await this.#deadLetters.eraseDeparted() // [letters-go-before-erasure]
       const result = await mesh.command({ kind: 'erase', at: 0, answers: true, ...(all && { all: true }) })
       if (!result.ok) throw new MeshError('MESH_UNAVAILABLE', `the erasure has not begun: ${result.detail}`)
     }
@@ -102,6 +109,7 @@ export class Eraser implements Module {
   registryChanged(): void {
     const { mesh } = this.#parts
     const { registry } = mesh
+    this.#starter.look()
     if (this.#isPurging || this.#stopped || !mesh.admitted || registry?.erasure.left === undefined) return
     if (!unpurgedPeers(registry).includes(mesh.self)) return
     const until = this.#deferredUntil(mesh.self)
@@ -118,6 +126,7 @@ export class Eraser implements Module {
 
   stop(): void {
     this.#stopped = true
+    this.#starter.stop()
     this.#recheck.stop()
     this.#retry.stop()
     this.#deferred.stop()

@@ -54,6 +54,7 @@ import { release } from '../answers/output-gate.ts'
 import { addCost, attemptIn, type HeldLock, type ResumableCall, takeOutputs } from '../calls/call.ts'
 import { awaitMove, isRunning } from '../calls/stages.ts'
 import { mayCreate } from '../log/absent.ts'
+import { cuttingOff } from '../log/earlier-sends.ts'
 import type { Execution, MaybePending } from '../run/execution.ts'
 import { takeClaims } from '../run/guarded-changes.ts'
 import type { HookParts } from '../run/hooks.ts'
@@ -304,6 +305,7 @@ export class Branch {
       const scope = calls.begin(deadline)
       const earlier = frame.system ? undefined : services.coordinator.earlierRuns.writtenBefore(this.attempt)
       if (earlier !== undefined) await calls.awaitEarlier(earlier)
+      const cutOff = frame.system && frame.method === DELETE ? await services.cutOffs.draw() : undefined
       if (this.#stage !== 'open') calls.fail(CONFLICT)
       if (calls.failure) return undefined
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
@@ -311,7 +313,7 @@ export class Branch {
       if (draft) this.#writerTasks = draft
       takeOutputs(call) // A failed attempt may have left some.
       const base = changes.version
-      const own = this.#withoutMethod(frame, calls, draft?.changes)
+      const own = this.#withoutMethod(frame, calls, draft?.changes, cutOff)
       outcome = own ?? (await execution.runJoined(call, { calls, base, stored, draft, scope }))
       if (this.#stage !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
       if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
@@ -346,8 +348,9 @@ export class Branch {
     frame: CallFrame,
     calls: TransactionCalls,
     tasks: TaskQueueChange[] = [],
+    cutOff?: number,
   ): MethodOutcome | undefined {
-    const { entry, info } = this.parts
+    const { entry, info, log } = this.parts
     const { exists, isDeleted } = this.changes
     const { method } = frame
     const done = (value: unknown) => ({ result: encode(value), patches: undefined, hasCalledOut: true })
@@ -366,7 +369,8 @@ export class Branch {
       throw notFound(entry.key, info.creates, isDeleted)
     if (method === CREATE && exists)
       throw new MeshError('BAD_INPUT', `${entry.key} exists, so it can't be created`)
-    if (method === DELETE) tasks.push(['deleted', optionsOfAdminCall(frame).keepName])
+    if (method === DELETE)
+      tasks.push(...cuttingOff(log, cutOff), ['deleted', optionsOfAdminCall(frame).keepName])
     return frame.system ? done(undefined) : undefined
   }
 

@@ -53,6 +53,7 @@ import { MOVING, type PendingCalls, TOO_LATE } from '../calls/pending-calls.ts'
 import { SOURCES, sourceOf } from '../calls/sources.ts'
 import { isParked, isQueued } from '../calls/stages.ts'
 import { createsAnother, ifNoMethodFits, ownSenderOf, refusalWhileProvisional } from '../log/absent.ts'
+import { ifSentToDeleted } from '../log/earlier-sends.ts'
 import { isSuspect, registerSuspect, Solitude } from '../poison/suspects.ts'
 import type { ActorModule, Companion, CompanionType } from '../run/actor-module.ts'
 import { Execution, type ExecutionInit, type MaybePending } from '../run/execution.ts'
@@ -519,6 +520,9 @@ export class LiveActor {
     const { key, incarnation } = this.#init.entry
     if ((frame.incarnation ?? ownSenderOf(frame) ?? incarnation) !== incarnation)
       return refusal(recreated(key))
+    // While this actor ends, its own cut-off may not be durable yet, so the send waits for the tombstone.
+    const tooLate = ifSentToDeleted(this.#init.services.mesh, this.log, frame)
+    if (tooLate !== undefined && !isEnding(this.log)) return refusal(tooLate)
     return this.#isOver ? MOVING : undefined // Until then, a call that may not begin is queued [mailbox-outlasts-drain].
   }
 

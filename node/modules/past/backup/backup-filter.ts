@@ -2,7 +2,7 @@
 // newest incarnation of each name. The second pass rewrites each block, which keeps its number even if nothing is left in it.
 //
 // - [backup-omits-deleted] A backup has no record of an incarnation that has ended, apart from a tombstone without results.
-//   It has that only if the name stays taken, or a repeat could reach the restored mesh.
+//   It has that only if the name stays taken, or a repeat or an earlier send could reach the restored mesh.
 
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { eraseAnswers } from '../../../../checkpoint/records/erased.ts'
@@ -18,8 +18,10 @@ import {
   UnreadableBlock,
 } from '../../../../checkpoint/records/records.ts'
 import { replay } from '../../../../checkpoint/records/replay.ts'
+import { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
 import { tryRead } from '../../../../checkpoint/shapes.ts'
-import { type ActorKey, isBoot } from '../../../../mesh/ids.ts'
+import { type ActorKey, isBoot, typeOfActor } from '../../../../mesh/ids.ts'
+import { forgetUpTo } from '../../../../mesh/registry/forgotten.ts'
 import { counted } from '../../../../mesh/registry/shards.ts'
 import type { RegistryTable } from '../../../../mesh/registry/state.ts'
 import { isUncounted } from '../../../kernel/storage/compaction/recount.ts'
@@ -83,6 +85,7 @@ export class BackupFilter {
       )
         this.#newest.set(actor, { ...version, isCounted: isCounted(tags ?? {}) })
       if (kind === 'delta') continue
+      if (isFreed(tags) && isExpired(tags!, this.#wall)) forgetUpTo(this.#table, typeOfActor(actor))
       this.#incarnations.set(actor, Math.max(incarnation, this.#incarnations.get(actor) ?? 0))
       if (!isTombstone(tags) && actor !== DEAD_LETTERS && !isAppOutbox(actor)) continue
       if (compare(version, this.#firsts.get(actor) ?? version) >= 0) this.#firsts.set(actor, version)
@@ -136,14 +139,15 @@ export class BackupFilter {
     keys?.forget(this.#wall)
     eraseAnswers({ calls, keys }, sequence)
     const tables = { calls: calls.toData(), keys: keys?.toData() }
-    const mayBeRepeated = (calls.callers > 0 || tables.keys !== undefined) && !isExpired(tags!, this.#wall)
-    if (isFreed(tags) && !mayBeRepeated) return []
+    const taskQueue = TaskQueue.after(read.taskQueue.cutOff).toData() // [deleted-stays-deleted]
+    const isNeeded = calls.callers > 0 || (tables.keys ?? taskQueue) !== undefined
+    if (isFreed(tags) && (!isNeeded || isExpired(tags!, this.#wall))) return []
 
     const head = { actor, incarnation, epoch, sequence, kind: 'snapshot' } as const
     const text = encodeSnapshot({
       state: encode({}),
       ...tables,
-      taskQueue: undefined,
+      taskQueue,
       unrecorded: undefined,
       version: 0,
     })

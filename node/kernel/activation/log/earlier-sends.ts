@@ -1,0 +1,45 @@
+// Keeps the sends from before a deletion away from the actor's name. A send has the stamp at which it was made, and `deleteActor`
+// stores a cut-off (../shared/cut-offs.ts). `deleteSelf` stores none: a batch that deletes itself needs the sends behind it.
+//
+// - [deleted-stays-deleted] A send whose stamp is not above the name's cut-off never runs. The cut-off is in the record of the
+//   deletion, and passes to the tombstone, and to each later actor of the name.
+// - [forgotten-deletion-refuses] A tombstone may go after 25 hours, and a type without a class is deleted without tombstones. So
+//   a name without records has the cut-off of its type, `forgottenUpTo`. Such a name may never have been deleted, so the send keeps
+//   its arguments in a dead letter, and a person decides.
+
+import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
+import { isKept } from '../../../../checkpoint/records/records.ts'
+import type { CutOff, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import { type ActorKey, typeOfActor } from '../../../../mesh/ids.ts'
+import type { MeshHandle } from '../../../driver/mesh-handle.ts'
+import { maybeDeletedSince, sentToDeleted } from '../../call/call-errors.ts'
+import type { CallFrame } from '../../messages/frames.ts'
+
+type WithRegistry = Pick<MeshHandle, 'registry'>
+
+/** The cut-off of a name. `log`: its current log, or undefined if it has no records [forgotten-deletion-refuses]. */
+export function cutOffOf(mesh: WithRegistry, actor: ActorKey, log: ActorLog | undefined): CutOff | undefined {
+  if (log !== undefined) return log.taskQueue.cutOff
+  const stamp = mesh.registry?.shards.types.get(typeOfActor(actor))?.forgottenUpTo
+  return stamp === undefined ? undefined : { stamp, incarnation: 0 }
+}
+
+/** The change that stores a cut-off with the deletion of `log`. None without a stamp. */
+export const cuttingOff = (log: ActorLog, stamp: number | undefined): readonly TaskQueueChange[] =>
+  stamp === undefined ? [] : [['cutOff', stamp, log.incarnation]]
+
+/** Whether `deleteActor`, and not the actor itself, has ended this incarnation. False before mesh version 3. */
+export const isCutOff = (log: ActorLog): boolean => log.taskQueue.cutOff?.incarnation === log.incarnation
+
+/** The error for a send that was meant for a deleted actor [deleted-stays-deleted]. A kept name takes no later send either. */
+export function ifSentToDeleted(
+  mesh: WithRegistry,
+  log: ActorLog | undefined,
+  { actor, seed: { stamp } }: CallFrame,
+): Error | undefined {
+  if (stamp === undefined) return undefined
+  if (isKept(log) && log?.absence !== 'provisional') return sentToDeleted(actor)
+  const cutOff = cutOffOf(mesh, actor, log)
+  if (cutOff === undefined || stamp > cutOff.stamp) return undefined
+  return cutOff.incarnation === 0 ? maybeDeletedSince(actor) : sentToDeleted(actor)
+}
