@@ -117,7 +117,7 @@ test('an export that Ctrl-C ends says that it is not whole', async () => {
   expect(JSON.parse(run.err()).error.code).toBe('INTERRUPTED')
 })
 
-test('an export has the present version of each state that can be migrated', async () => {
+test('an export has the present version of each state that can be migrated, and fails if one cannot', async () => {
   const first = await stage()
   await first.account('ada').put(1)
   await first.node.admin.actors.import('Account', { name: 'abe', version: 0, state: { cents: 2 }, args: [2] })
@@ -132,7 +132,10 @@ test('an export has the present version of each state that can be migrated', asy
     }
   }
   const { exported } = await stage(Next, first.dataDir)
-  expect((await exported()).lines).toMatchObject([
+  expect(await exported()).toMatchObject({ code: 1, err: expect.stringContaining('Account/bob') })
+  const { code, lines } = await exported('--allow-partial')
+  expect(code).toBe(0)
+  expect(lines).toMatchObject([
     { name: 'abe', version: 1, state: { cents: 200 }, args: [200] },
     { name: 'ada', version: 1, state: { cents: 100 } },
     { name: 'bob', version: 0, state: { cents: -1 } },

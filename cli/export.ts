@@ -15,6 +15,7 @@ import { parseActor } from './helpers/parse.ts'
 interface Options extends CommonOptions {
   readonly after?: string
   readonly follow: boolean
+  readonly allowPartial?: boolean
 }
 
 const PIECE_BYTES = 2 ** 20
@@ -31,7 +32,7 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
 
   mesh export Account/ada > ada.jsonl
 
-Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing. Alarms, sends, workflows and half-done calls are left behind, and counted on standard error: "mesh backup" takes those too. The tags are:
+Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing, or in an old version because its migration fails. Alarms, sends, workflows and half-done calls are left behind, and counted on standard error: "mesh backup" takes those too. The tags are:
 
   {"$date": "2030-01-31T00:00:00.000Z"}      a Date
   {"$bigint": "12"}                          a BigInt
@@ -47,6 +48,7 @@ Without --follow, all states are of one moment, with every call that was answere
     command
       .option('--after <cursor>', 'only what has changed since the line with this cursor')
       .option('--follow', 'keep writing each change, until Ctrl-C', false)
+      .option('--allow-partial', 'exit with 0 also if states are missing, or could not be migrated')
   },
   async run(run) {
     if (argument(run, 0).includes('/')) return exportOne(run)
@@ -94,16 +96,20 @@ function withWayOn(error: unknown, cursor: string | undefined): unknown {
 
 function report(
   run: CommandRun,
-  { leftBehind: { alarms, sends, workflows, calls }, unreadable }: ExportEnd,
+  { leftBehind: { alarms, sends, workflows, calls }, unreadable, unmigrated }: ExportEnd,
 ): ExitCode {
   const kinds = Object.entries({ alarm: alarms, send: sends, workflow: workflows, 'half-done call': calls })
   const left = kinds.flatMap(([kind, number]) => (number > 0 ? count(number, kind) : []))
   const note = `an export has only states, and leaves behind ${left.join(', ')}. "mesh backup" takes them along`
   if (left.length > 0) run.io.err(wrap(note, '  ', 'mesh: '))
-  if (unreadable.length === 0) return EXIT.ok
   const reasons = unreadable.map((why) => `left out, because its records cannot be read: ${why}`)
-  sayIncomplete(run, 'INTERNAL', reasons)
-  return EXIT.failed
+  if (unmigrated)
+    reasons.push(
+      `${count(unmigrated.count, 'state is', 'states are')} written as stored, because the migration fails. --allow-partial accepts that. ${unmigrated.first}`,
+    )
+  if (reasons.length === 0) return EXIT.ok
+  sayIncomplete(run, unreadable.length > 0 ? 'INTERNAL' : 'ACTOR_UNAVAILABLE', reasons)
+  return run.options<Options>().allowPartial ? EXIT.ok : EXIT.failed
 }
 
 async function exportOne(run: CommandRun): Promise<undefined> {

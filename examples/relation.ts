@@ -72,10 +72,7 @@ export async function removePairs(
   const title = `remove ${type.name} ${direction}`
   const began = await flow.step(`${title} from now`, () => context.time)
   const removePage = async (idempotencyKey: string, after: string | undefined) => {
-    const { rows, next, incomplete } = await context
-      .index(type, direction)
-      .page({ prefix: [end], limit: 1000, after })
-    if (incomplete) throw new Error(`the index ${direction} of ${type.name} may lack pairs`)
+    const { rows, next } = await context.index(type, direction).page({ prefix: [end], limit: 1000, after })
     // Without a key, a step that throws after some of its calls would get no retry.
     await Promise.all(
       rows.map(({ name }) => context.actor(type, name).with({ idempotencyKey }).removeIfAddedBy(began)),

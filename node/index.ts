@@ -66,6 +66,7 @@ export {
   type IndexOf,
   type IndexPage,
   type IndexQuery,
+  type IndexQueryOptions,
   type IndexRange,
   type IndexRef,
   type IndexRow,

@@ -57,7 +57,7 @@ test('find shows columns, pages, ranges and counts', async () => {
 test('find shows the progress of an index that is not ready, and no rows', async () => {
   const node = await fakeNode()
   const status = vi.fn(async () => ({ ready: false, progress: 0.4, rows: 7, why: 'it has read 40 %' }))
-  Object.assign(node, { index: () => ({ status, count: async () => 20 }) })
+  Object.assign(node, { index: () => ({ status, with: () => ({ count: async () => 20 }) }) })
   const err = expect.stringContaining('7 rows so far: it has read 40 %')
   expect(await cli(['actors', 'find', 'T', 'i', '--timeout', '1ms'], { node })).toEqual({
     code: 10,

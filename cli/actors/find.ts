@@ -16,6 +16,7 @@ interface Options extends CommonOptions, Readonly<Partial<Record<(typeof BOUNDS)
   readonly limit?: number
   readonly after?: string
   readonly count: boolean
+  readonly allowPartial?: boolean
   readonly timeout?: number
 }
 
@@ -42,17 +43,26 @@ export const findCommand: CommandSpec = {
       .option('--limit <n>', 'rows of a page (default 100)', (text) => parseCount(text, '--limit', 1, 1000))
       .option('--after <next>', 'go on after the page that has printed this')
       .option('--count', 'print only the number of rows in the range', false)
+      .option('--allow-partial', 'answer also while rows may be missing or old')
       .option('--timeout <time>', 'wait this long for an index that is not ready (default 30s)', (text) =>
         parseDuration(text, '--timeout'),
       )
   },
   async run(run) {
     const options = run.options<Options>()
-    const { dataDir, reverse, limit, after, verbose } = options
+    const { dataDir, reverse, limit, after, allowPartial, verbose } = options
     const client = run.services.control(dataDir)
     const index = { type: argument(run, 0), index: argument(run, 1) }
     const [gt, gte, lt, lte] = BOUNDS.map((name) => options[name] && parseArgument(options[name]))
-    const range = { ...index, prefix: [run.args[2] ?? []].flat().map(parseArgument), gt, gte, lt, lte }
+    const range = {
+      ...index,
+      prefix: [run.args[2] ?? []].flat().map(parseArgument),
+      gt,
+      gte,
+      lt,
+      lte,
+      allowPartial,
+    }
     await untilReady(run, index)
     if (options.count) {
       const counted = await client.send('POST /v1/index/count', range)

@@ -133,7 +133,8 @@ type BoundedRange<Rest extends readonly unknown[], Prefix extends readonly unkno
  * then by name. An empty list has no rows.
  *
  * A bound is compared with the part after the prefix, or as a list with several. It matches only parts of its own type: no
- * number is below a date. Bounds of different types are BAD_INPUT.
+ * number is below a date. Bounds of different types are BAD_INPUT. So is a number, a date or a string as a bound, if the keys under
+ * the prefix have only another of these three types.
  *
  * Leave out what should not restrict the rows. A prefix or bound that is `undefined` or `null` is BAD_INPUT.
  */
@@ -154,18 +155,23 @@ export type IndexQuery<Key = IndexKey> = IndexRange<Key> & {
   readonly limit?: number | undefined
   /** The `next` of the page before. It never leads out of the range, so it may come from a client. */
   readonly after?: string | undefined
+  /** Gives the page also while it is `incomplete`, instead of failing with INDEX_NOT_READY. A watch always does. */
+  readonly allowPartial?: boolean | undefined
 }
 
 export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly rows: readonly IndexRow<Key, Value>[]
   /** Undefined on the last page. It contains the last row's key and name, and any peer takes it, until a release changes keys of the index. */
   readonly next: string | undefined
-  /** Only while some actor's migration or index function fails: its rows may be missing or old. Also if rows of this page share a unique value. `status()` names the actors. */
+  /**
+   * Only with `allowPartial`, or in a watch. Some actor's migration or index function fails, so its rows may be missing or old. Or
+   * rows of this page share a unique value. `status()` names the actors.
+   */
   readonly incomplete?: true
 }
 
 /**
- * A page with `states: true`. It leaves out an actor whose state cannot be migrated, and is then `incomplete`. Unless it is watched,
+ * A page with `states: true`. With `allowPartial`, it leaves out an actor whose state cannot be migrated. Unless it is watched,
  * it ends early if its states would have over 64 MiB besides the largest, and `next` leads on.
  */
 export interface StatesPage<Key = IndexKey, Value = unknown, State = unknown> extends IndexPage<Key, Value> {
@@ -209,11 +215,17 @@ export interface IndexStatus {
 
 export type QueryOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>
 
+export interface IndexQueryOptions extends QueryOptions {
+  /** `page`, `counts`, `count` and `get` answer from the rows that are there, also while some may be missing or old. */
+  readonly allowPartial?: boolean | undefined
+}
+
 /**
  * An index of a type. A query sees every call that was answered before it began, and starts no actor.
  *
  * It rejects with BAD_INPUT for a wrong range or an index that no host has, and with MESH_UNAVAILABLE after `timeoutMs`.
- * While the index is being built, it waits for 5 s or for the `timeoutMs` given, and then rejects with INDEX_NOT_READY.
+ * While the index is being built, or rows may be missing or old because an actor has failed, it waits for 5 s or for the
+ * `timeoutMs` given, and then rejects with INDEX_NOT_READY.
  */
 export interface IndexRef<Key = IndexKey, Value = unknown, State = unknown> {
   /** Each row also has the state of its actor, as {@link StatesOf} reads it. The two fit each other, also during changes. */
@@ -221,7 +233,7 @@ export interface IndexRef<Key = IndexKey, Value = unknown, State = unknown> {
   page(query?: IndexQuery<Key>): Promise<IndexPage<Key, Value>>
   /** The first row whose key is this one, or begins with it. Rejects with INDEX_NOT_READY if a failed actor or a duplicate could make the answer wrong. */
   get(key: Key): Promise<IndexRow<Key, Value> | undefined>
-  /** Costs the same for any number of rows, except for the first count of a large prefix. With bounds, it reads each row. Rejects with INDEX_NOT_READY while an actor has failed. */
+  /** Costs the same for any number of rows, except for the first count of a large prefix. With bounds, it reads each row. */
   count(range?: IndexRange<Key>): Promise<number>
   /**
    * Several counts in one request.
@@ -236,7 +248,7 @@ export interface IndexRef<Key = IndexKey, Value = unknown, State = unknown> {
   watchCounts(query?: IndexQuery<Key>): Watch<CountsPage<Key>>
   /** That of the replica that is furthest ahead. */
   status(): Promise<IndexStatus>
-  with(options: QueryOptions): IndexRef<Key, Value, State>
+  with(options: IndexQueryOptions): IndexRef<Key, Value, State>
 }
 
 export type Indexes = Readonly<Record<string, Index>>
@@ -265,11 +277,11 @@ type StateOfClass<Class> = Class extends abstract new (
 
 /**
  * `await node.states(User, ['ada', 'bob'])`: the states of up to 1,000 actors, in the order of their names, with undefined for those
- * that do not exist. Each is as fresh as a read, but no actor is started. With the name of a type, they come as they are stored.
+ * that do not exist. Each is as fresh as a read, but no actor is started. With the name of a type, they have the version of their hosts.
  *
  * Needs the role `host`, and the key if there is one. Rejects with MESH_UNAVAILABLE after `timeoutMs`, with TOO_LARGE beyond 64 MiB
  * besides the largest state, with BAD_INPUT in a transaction, with UNKNOWN_TYPE for a name that no class has had, and with
- * ACTOR_UNAVAILABLE for a state that cannot be given in the shape of the class.
+ * ACTOR_UNAVAILABLE for a state that cannot be migrated, or given in the shape of the class.
  */
 export interface StatesOf {
   <Class extends abstract new (...args: never) => object>(
@@ -288,13 +300,21 @@ export interface ChangesOptions {
    * in `this.context`.
    */
   readonly follow?: boolean | undefined
+  /**
+   * With `follow: false`, the feed fails with ACTOR_UNAVAILABLE at a state that cannot be migrated. With this option it goes on,
+   * and is `incomplete`, as a feed that follows does.
+   */
+  readonly allowPartial?: boolean | undefined
   /** Aborting it ends the feed with CALL_CANCELLED. */
   readonly signal?: AbortSignal | undefined
 }
 
 /** The result of `changes`. */
 export interface Changes<State = unknown> extends AsyncIterable<Change<State>> {
-  /** True while a loop over it has left out a state that cannot be migrated. That state comes when it is repaired. */
+  /**
+   * True while a loop over it has left out a state that cannot be migrated. That state comes when it is repaired. A feed by the name
+   * of a type gives such a state as it is stored, with its old `version`.
+   */
   readonly incomplete: boolean
 }
 

@@ -186,6 +186,8 @@ export interface WorkflowQuery {
   readonly after?: string | undefined
   /** The most workflows on the page, from 1 to 1,000. Default 100. */
   readonly limit?: number | undefined
+  /** Answers at once, and says in `unreadable` what is missing. Otherwise the list waits 30 s for all hosts, and then fails. */
+  readonly allowPartial?: boolean | undefined
 }
 
 /** A part of the open workflows of the mesh. While actors move, it can be off for a moment. */
@@ -196,7 +198,7 @@ export interface WorkflowPage {
   readonly workflows: readonly OpenWorkflow[]
   /** Give it as `after` to get the next page. Undefined on the last one. */
   readonly next: string | undefined
-  /** Sentences: why workflows may be missing or out of date. Left out otherwise. */
+  /** Only with `allowPartial`. Sentences: why workflows may be missing or out of date. Left out otherwise. */
   readonly unreadable?: readonly string[]
 }
 

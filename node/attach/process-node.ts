@@ -489,10 +489,10 @@ class ProcessNode {
 
   readonly changes = ((given: Type, options: ChangesOptions = {}) => {
     const { type } = queriedType(this.#tenancy.types, given)
-    const { after, follow } = options
+    const { after, follow, allowPartial } = options
     if (after !== undefined && after !== null) cursorOf(after)
     return changeLoops(type, options, (signal) => {
-      const batches = lastingChanges(this.#current, given, { after, follow, signal })
+      const batches = lastingChanges(this.#current, given, { after, follow, allowPartial, signal })
       return async () => (await outside(() => batches.next())).value
     })
   }) as MeshNode['changes']

@@ -102,6 +102,7 @@ const ids = field('ids', list(positive))
 const force = fields({ force: optional(flag) })
 const acceptLoss = fields({ acceptLoss: flag })
 const page = { after: optional(filled), limit: optional(positive) }
+const workflowQuery = fields({ type: optional(filled), method: optional(filled), ...page })
 
 /** These need neither files nor sockets, so a test mesh has them too. */
 export const OF_ANY_PEER = {
@@ -227,7 +228,7 @@ export const OF_ANY_PEER = {
   'admin.workflows.list': {
     kind: 'local',
     run: ({ runtime }, query) => runtime.workflows.open.page(query),
-    route: ['POST /v1/workflows', fields({ type: optional(filled), method: optional(filled), ...page })],
+    route: ['POST /v1/workflows', (body) => ({ ...workflowQuery(body), allowPartial: true })], // Its clients show `unreadable`.
   },
   'admin.workflows.terminate': {
     kind: 'local',

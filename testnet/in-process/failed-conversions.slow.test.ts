@@ -60,16 +60,24 @@ async function stage(peers: number, emails: Readonly<Record<string, string>>, fi
 test.each([
   ['migration', migrating(picky)],
   ['index function', { indexes: { email: index((s: State) => ({ key: picky(s.email) })) } }],
-])('[incomplete-is-said]: no query hides that a %s fails', async (_, statics) => {
+])('[incomplete-is-said] [page-is-whole]: no query hides that a %s fails', async (_, statics) => {
   const plain = { indexes: { email: index((s: State) => ({ key: s.email })) } }
   const { mesh, deploy, emails } = await stage(3, { ada: 'Ada' }, plain)
   await mesh.advance('2 seconds')
   await deploy({ ...plain, ...statics })
   const inTransaction = () =>
     outcomeOf(mesh.node.transaction(async (tx) => (await tx.index('User', 'email').page()).rows.length))
-  for (const page of [emails().page(), emails().counts()])
+  const partial = emails().with({ allowPartial: true })
+  for (const page of [emails().page({ allowPartial: true }), partial.counts()])
     expect(await page).toMatchObject({ incomplete: true })
-  for (const refused of [() => emails().count(), () => emails().get('Ada'), () => emails().get('nobody')])
+  expect([await partial.count(), await partial.get('nobody')]).toEqual([4, undefined])
+  for (const refused of [
+    () => emails().page(),
+    () => emails().counts(),
+    () => emails().count(),
+    () => emails().get('Ada'),
+    () => emails().get('nobody'),
+  ])
     expect(await outcomeOf(refused())).toBe('INDEX_NOT_READY')
   expect(await inTransaction()).toBe('INDEX_NOT_READY')
   expect(await emails().get('x')).toMatchObject({ name: 'x' })
@@ -84,15 +92,15 @@ test.each([
       values[n] = value
     })
   await mesh.advance('2 seconds')
-  expect(values).toMatchObject([{ incomplete: true }, { incomplete: true }, undefined])
+  expect(values).toMatchObject([{ incomplete: true }, undefined, undefined])
   await mesh.node.deleteActor('User', 'ada')
   await mesh.advance('5 seconds')
   for (const page of [values[0], values[1], await emails().page()])
-    expect(page).not.toHaveProperty('incomplete')
+    expect(Object.keys(page as object)).toEqual(['rows', 'next'])
   expect([values[2], await inTransaction(), await emails().get('Ada')]).toEqual([3, 3, undefined])
 })
 
-test('a list of a gateway says so, too, and has no count', async () => {
+test('a list of a gateway fails too, unless its client allows a partial page', async () => {
   const { mesh, deploy } = await stage(1, { ada: 'Ada' })
   await deploy(migrating(picky))
   const gateway = createGateway(mesh.node, {
@@ -107,7 +115,10 @@ test('a list of a gateway says so, too, and has no count', async () => {
   onTestFinished(() => gateway.close())
   const get = async (path: string) =>
     (await gateway.fetch(new Request(`http://localhost/mesh/lists/${path}`))).json()
-  expect(await get('all/page')).toMatchObject({ incomplete: true })
+  expect(await get(`all/page?args=${JSON.stringify([{ allowPartial: true }])}`)).toMatchObject({
+    incomplete: true,
+  })
+  expect(await get('all/page')).toMatchObject({ code: 'INDEX_NOT_READY' })
   expect(await get('all/count')).toMatchObject({ code: 'INDEX_NOT_READY' })
 })
 
@@ -115,7 +126,7 @@ test('a feed says that it has left out a state, also if that is its only one', a
   const { mesh, deploy } = await stage(1, { ada: 'Ada' })
   const User = await deploy(migrating(picky))
   const read = async () => {
-    const feed = mesh.node.changes(User, { follow: false })
+    const feed = mesh.node.changes(User, { follow: false, allowPartial: true })
     let states = 0
     for await (const { state } of feed) if (state) states++
     return [states, feed.incomplete]
@@ -125,6 +136,37 @@ test('a feed says that it has left out a state, also if that is its only one', a
   expect(await read()).toEqual([0, true])
   await mesh.node.deleteActor('User', 'ada')
   expect(await read()).toEqual([0, false])
+})
+
+test('[finite-feed-is-whole]: a feed that ends fails at a state that cannot be migrated, until that is repaired', async () => {
+  const { mesh, deploy } = await stage(3, { ada: 'Ada' })
+  const User = await deploy(migrating(picky))
+  for (const type of [User, 'User'] as 'User'[]) {
+    let after: string | undefined
+    const catchUp = async (): Promise<void> => {
+      for await (const { cursor } of mesh.node.changes(type, { after, follow: false })) after = cursor
+    }
+    for (const _ of [1, 2])
+      await expect(catchUp()).rejects.toThrow(/User\/ada cannot be converted.*allowPartial/)
+    await expect(mesh.node.states(type, ['ada'])).rejects.toMatchObject({ code: 'ACTOR_UNAVAILABLE' })
+  }
+  const withStates = (allowPartial: boolean) =>
+    mesh.node.index(User as typeof First, 'email').page({ states: true, allowPartial })
+  await expect(withStates(false)).rejects.toMatchObject({ code: 'INDEX_NOT_READY' })
+  expect(await withStates(true)).toMatchObject({ rows: { length: 3 }, incomplete: true })
+  const byName = mesh.node.changes('User', { follow: false, allowPartial: true })
+  const stored = (await Array.fromAsync(byName)).find(({ name }) => name === 'ada')
+  expect([stored?.version, byName.incomplete]).toEqual([0, true])
+  await mesh.node.deleteActor('User', 'ada')
+  expect(await Array.fromAsync(mesh.node.changes(User, { follow: false }))).toHaveLength(3)
+})
+
+test('[page-is-whole]: a page waits for a repair that comes within its time', async () => {
+  const { mesh, deploy, emails } = await stage(3, { ada: 'Ada' })
+  await deploy(migrating(picky))
+  const page = emails().page()
+  await mesh.node.deleteActor('User', 'ada')
+  expect((await page).rows).toHaveLength(3)
 })
 
 const CHANGED = { indexes: { email: unique((s: State) => lower(s.email), { version: 1 }) } }
@@ -210,7 +252,7 @@ test.each([
     const { call, deploy, emails } = await stage(1, { ada: 'ada', eve: 'Ada' }, first)
     await deploy(next)
     await expect(emails().get('ada')).rejects.toThrow(/several actors share/)
-    expect(await emails().page()).toMatchObject({ incomplete: true })
+    expect(await emails().page({ allowPartial: true })).toMatchObject({ incomplete: true })
     expect(await emails().get('x')).toMatchObject({ name: 'x' })
     await call('eve', 'set', 'eve')
     expect(await emails().get('ada')).toMatchObject({ name: 'ada' })

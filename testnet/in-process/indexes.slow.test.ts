@@ -138,7 +138,6 @@ describe('an index', () => {
       [{ prefix, gte: false }, ['ada no', 'ada yes']],
       [{ prefix, gte: [null] }, ['ada none']],
       [{ prefix, lt: 'b' }, ['ada text']],
-      [{ gt: 0 }, []],
       [{ lt: ['bob', 2] }, ['ada one', 'ada two', 'bob one']],
       [{ gte: 'ada', lte: ['bob', new Date(5)] }, ['ada day', 'bob day']],
       [{ gt: ['ada', 1], lt: ['bob', 9] }, ['ada two', 'bob one', 'bob two']],
@@ -165,6 +164,18 @@ describe('an index', () => {
       'gt has a number where lt has a date',
     )
     await expect(mine.page({ gt: ['a', 1], lt: ['b', '1'] })).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  })
+
+  test('[bound-fits-keys]: refuses a bound if the keys have only another type, but not if they are null', async () => {
+    const { set, mine } = await stage(0, { Ticket }, 1)
+    await set('timed', { owner: 'ada', at: 5 })
+    await set('open', { owner: 'bob', at: null as never })
+    const range = { prefix: ['ada'], lt: new Date() }
+    const watched = async (): Promise<unknown> => mine.watch(range)[Symbol.asyncIterator]().next()
+    for (const query of [() => mine.page(range), () => mine.count(range), () => mine.counts(range), watched])
+      await expect(query()).rejects.toThrow('have a number where the bound has another type')
+    for (const prefix of [['bob'], ['nobody']]) expect(await mine.count({ ...range, prefix })).toBe(0)
+    expect(await mine.count({ prefix: ['ada'], lt: 5 })).toBe(0)
   })
 
   test('refuses wrong queries with advice', async () => {
@@ -257,7 +268,7 @@ describe('an index', () => {
     }
     const { mesh, set, mine } = await stage(3, { Ticket: Plain })
     await mesh.deploy({ actors: { Ticket: Strict } })
-    expect(await mine.page()).toMatchObject({ rows: { length: 2 }, incomplete: true })
+    expect(await mine.page({ allowPartial: true })).toMatchObject({ rows: { length: 2 }, incomplete: true })
     expect(await mine.status()).toMatchObject({
       failed: 1,
       failures: [{ name: 't0', why: expect.stringContaining('NaN') }],

@@ -70,7 +70,11 @@ const codeOf = (work: Promise<unknown>): Promise<string> =>
 async function fed(mesh: TestMesh, type: ActorClass | string, after?: string) {
   const states = new Map<string, unknown>()
   let cursor = after
-  for await (const change of mesh.node.changes(type as ActorClass, { after, follow: false })) {
+  for await (const change of mesh.node.changes(type as ActorClass, {
+    after,
+    follow: false,
+    allowPartial: true,
+  })) {
     states.set(change.name, change.state)
     cursor = change.cursor
   }
@@ -139,7 +143,7 @@ describe.each([1, 3])('on %i peers', (peers) => {
     ])
     expect(unfit[0]!.why).toMatch(/made state.cents NaN.*mesh import --replace Account/)
     expect(await codeOf(call('odd', 'all'))).toBe('ACTOR_UNAVAILABLE')
-    expect(await emails().page({ prefix: ['odd@x'] })).toMatchObject({
+    expect(await emails().page({ prefix: ['odd@x'], allowPartial: true })).toMatchObject({
       rows: [{ name: 'odd' }],
       incomplete: true,
     })

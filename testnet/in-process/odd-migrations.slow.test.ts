@@ -15,7 +15,8 @@ async function stage(Account: ActorClass, peers: TestMeshOptions['peers'] = 1) {
 
 async function fed(mesh: TestMesh, type: ActorClass | string): Promise<readonly string[]> {
   const names: string[] = []
-  for await (const { name } of mesh.node.changes(type as ActorClass, { follow: false })) names.push(name)
+  for await (const { name } of mesh.node.changes(type as ActorClass, { follow: false, allowPartial: true }))
+    names.push(name)
   return names
 }
 
@@ -101,7 +102,10 @@ test('an old state without a host stops no index and no feed, and is converted w
   await mesh.restart(0, { actors: { Account: New }, resources: { gpu: 2 } })
   expect(await mesh.node.admin.actors.migrate('Account')).toMatchObject({ phase: 'failed', failed: 1 })
   await mesh.advance(5000)
-  expect(await mesh.node.index(New, 'email').page()).toMatchObject({ rows: { length: 3 }, incomplete: true })
+  expect(await mesh.node.index(New, 'email').page({ allowPartial: true })).toMatchObject({
+    rows: { length: 3 },
+    incomplete: true,
+  })
   const names = await fed(mesh, New)
   expect(names).toHaveLength(2)
 

@@ -50,7 +50,7 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   /** The transactions that the current boot remembers. */
   readonly commits: () => RecentCommits
   /** For live queries: a selection of an index, and a stored state. `info`: the class that the reader has named, if any. */
-  readonly indexInput: (type: string, index: string, selection: Selection) => InputSource
+  readonly indexInput: (type: string, index: string, selection: Selection, needsWhole: boolean) => InputSource
   readonly stateInput: (actor: ActorKey, info: TypeInfo | undefined) => InputSource
   readonly requests: BootRequests
   readonly readers: Readers

@@ -139,13 +139,20 @@ export class Queries implements Module {
   readonly states = ((given: string | ActorClass, names: Iterable<string>, options?: QueryOptions) =>
     this.readStates(given, names, options)) as StatesOf
 
-  #indexInput(type: string, index: string, selection: Selection, cut?: number): InputSource {
+  #indexInput(
+    type: string,
+    index: string,
+    selection: Selection,
+    needsWhole: boolean,
+    cut?: number,
+  ): InputSource {
     return {
-      key: JSON.stringify({ type, index, selection, cut }),
+      key: JSON.stringify({ type, index, selection, needsWhole, cut }),
       title: `${type}.indexes.${index}`,
       cut,
-      at: (stamp) => this.#indexInput(type, index, selection, stamp),
-      follow: (listener, relay) => this.index(type, index).follow(selection, listener, relay, cut),
+      at: (stamp) => this.#indexInput(type, index, selection, needsWhole, stamp),
+      follow: (listener, relay) =>
+        this.index(type, index).follow(selection, listener, relay, cut, needsWhole),
       valueOf: (value) => ({ value }),
     }
   }

@@ -312,6 +312,8 @@ export interface QueryAnswer extends IndexStatus {
   readonly following?: RowPosition | undefined
   /** The page cannot be continued here, because a release may have changed the keys since the page before. */
   readonly isReordered?: boolean
+  /** The result is empty, and the keys under the prefixes have this type instead of that of the bounds [bound-fits-keys]. */
+  readonly otherKeyType?: string | undefined
   /** The result is left out, because the watch has it already. */
   readonly isSeen?: boolean
   /** An encoded page, count or page of counts, if the index is ready. */
@@ -448,6 +450,7 @@ export const QUERY = requestType(
     orders: optional(orderNames),
     following: optional(position),
     isReordered: optional(flag),
+    otherKeyType: optional(name),
     isSeen: optional(flag),
     result: optional(bytes),
     committed: optional(count),

@@ -10,11 +10,13 @@ import { knownNames } from '../../../mesh/peer-names.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { DEFAULT_PAGE, LARGEST_PAGE } from '../../api/actor-list.ts'
 import { MeshError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkOptions, FLAG } from '../../api/option-names.ts'
 import type { WorkflowCount, WorkflowPage, WorkflowQuery } from '../../api/workflow-types.ts'
 import { bootsOn } from '../../driver/presence.ts'
 import { checkHost } from '../../driver/rights.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import type { KernelParts } from '../../kernel/host/kernel-parts.ts'
+import { Backoff, sleep } from '../../ports/timing.ts'
 import {
   addCount,
   COUNT_WAIT_MS,
@@ -30,6 +32,8 @@ import {
 
 const ANSWER_MS = COUNT_WAIT_MS + 2000
 const HEAD_MS = 1000
+/** The first and the longest pause before the hosts are asked again. */
+const PAUSE_MS = [100, 1000] as const
 
 export class OpenWorkflows {
   readonly #parts: KernelParts
@@ -38,11 +42,26 @@ export class OpenWorkflows {
     this.#parts = parts
   }
 
+  /** Without `allowPartial`, asks again until all hosts have answered. Rejects with MESH_UNAVAILABLE if that takes too long. */
   async page(query: WorkflowQuery = {}): Promise<WorkflowPage> {
-    const { mesh, checkOpen } = this.#parts
-    checkOpen()
-    checkHost(mesh, 'listing workflows')
-    const wanted = this.#checked(query)
+    const { mesh, clock, checkOpen } = this.#parts
+    const until = clock.now() + DEFAULT_TIMEOUT_MS
+    for (const pause = new Backoff(...PAUSE_MS); ; await sleep(clock, pause.next())) {
+      checkOpen()
+      checkHost(mesh, 'listing workflows')
+      const page = await this.#partialPage(this.#checked(query))
+      if (page.unreadable === undefined || query.allowPartial) return page
+      if (clock.now() >= until)
+        throw new MeshError(
+          'MESH_UNAVAILABLE',
+          `the list may lack workflows: ${page.unreadable.join('; ')}. Try again later, or give allowPartial: true to get those that are in reach`,
+          { executed: 'no' },
+        )
+    }
+  }
+
+  async #partialPage(wanted: WorkflowsWanted): Promise<WorkflowPage> {
+    const { mesh } = this.#parts
     const behind = await mesh.catchUp(HEAD_MS).then(
       () => [],
       (error: unknown) => [`this peer could not ask the head for the newest registry: ${reasonOf(error)}`],
@@ -83,7 +102,7 @@ export class OpenWorkflows {
   }
 
   #checked(query: WorkflowQuery): WorkflowsWanted {
-    checkNames(query, { type: true, method: true, after: true, limit: true }, 'query')
+    checkOptions(query, { type: true, method: true, after: true, limit: true, allowPartial: FLAG }, 'query')
     const { type, method, after, limit = DEFAULT_PAGE } = query
     if (!Number.isInteger(limit) || limit < 1 || limit > LARGEST_PAGE)
       throw new MeshError(

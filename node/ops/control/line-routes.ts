@@ -47,7 +47,11 @@ export const lineRoutes = (node: Pick<MeshNode, 'admin' | 'changes'>, exportOf: 
         type,
         after === undefined
           ? undefined
-          : { after, changesAfter: (cursor) => node.changes(type, { after: cursor, follow: false, signal }) },
+          : {
+              after,
+              changesAfter: (cursor) =>
+                node.changes(type, { after: cursor, follow: false, allowPartial: true, signal }),
+            },
       ),
     (item) => ('leftBehind' in item ? item : lineOf(item)),
     taggedPieces,

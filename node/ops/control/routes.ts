@@ -68,7 +68,15 @@ const actor = { type: filled, name: filled }
 const key = text()
 const ofIndex = { type: filled, index: filled }
 const bound = optional(anything)
-const range = { ...ofIndex, prefix: list(anything), gt: bound, gte: bound, lt: bound, lte: bound }
+const range = {
+  ...ofIndex,
+  prefix: list(anything),
+  gt: bound,
+  gte: bound,
+  lt: bound,
+  lte: bound,
+  allowPartial: optional(flag),
+}
 const someText = optional(text())
 
 /** The running restores of actors, by the IDs that their clients have chosen. */
@@ -97,16 +105,16 @@ export const controlRoutes = (
     (query) => node.admin.actors.list({ ...query, allowPartial: true }),
   ),
   'POST /v1/index/status': route(ofIndex, ({ type, index }) => node.index(type, index).status()),
-  'POST /v1/index/count': route(range, async ({ type, index, ...keys }) => ({
-    count: await node.index(type, index).count(rangeOf(keys)),
+  'POST /v1/index/count': route(range, async ({ type, index, allowPartial, ...keys }) => ({
+    count: await node.index(type, index).with({ allowPartial }).count(rangeOf(keys)),
   })),
   /** Keys and `rows` are tagged JSON (tagged.ts). `columns` has the same for people. */
   'POST /v1/index/page': route(
     { ...range, reverse: optional(flag), limit: optional(positive), after: optional(filled) },
-    async ({ type, index, reverse, limit, after, ...keys }) => {
+    async ({ type, index, reverse, limit, after, allowPartial, ...keys }) => {
       const { rows, ...page } = await node
         .index(type, index)
-        .page({ ...rangeOf(keys), reverse, limit, after })
+        .page({ ...rangeOf(keys), reverse, limit, after, allowPartial })
       const tagged = rows.map(({ name, key, value }) => ({
         name,
         key: toTagged(key),

@@ -68,7 +68,7 @@ export interface ClientPage<Row> {
   readonly rows: readonly Row[]
   /** Pass it as `after` for the next page. Undefined on the last one. */
   readonly next: string | undefined
-  /** Only while the server cannot make the rows of some actor, which may then be missing or old. */
+  /** Only with `allowPartial`, or in a watch: the server cannot make the rows of some actor, which may be missing or old. */
   readonly incomplete?: true
 }
 

@@ -22,6 +22,8 @@ export interface Paging {
   readonly after?: string | undefined
   /** The number of rows. Default and most: the list's `maxLimit`. */
   readonly limit?: number | undefined
+  /** Gives the page also while it is `incomplete`, instead of failing with INDEX_NOT_READY. A watch always does. */
+  readonly allowPartial?: boolean | undefined
 }
 
 /** The bound for `typeof gateway`. */

@@ -19,6 +19,7 @@ import { forbidden } from './problems.ts'
 const DEFAULT_LIMIT = 100
 /** A watch without a value ends after this, so that its client learns why. */
 const FIRST_VALUE_MS = 5000
+const PAGING: ReadonlySet<string> = new Set(['after', 'limit', 'allowPartial'])
 const OPTIONS = { type: true, index: true, args: true, range: true, maxLimit: true }
 
 export class ServedList {
@@ -96,13 +97,14 @@ function pagingUpTo(most: number): StandardSchemaV1<unknown, Paging> & StandardJ
   const issue = (message: string, ...path: string[]) => ({ issues: [{ message, path }] })
   const validate = (given: unknown = {}): StandardSchemaV1.Result<Paging> => {
     const isObject = Object.prototype.toString.call(given) === '[object Object]'
-    if (!isObject || Object.keys(given as object).some((key) => key !== 'after' && key !== 'limit'))
+    if (!isObject || Object.keys(given as object).some((key) => !PAGING.has(key)))
       return issue('Begin with { after, limit }, or with {}')
-    const { after, limit = most } = given as Paging
+    const { after, limit = most, allowPartial = false } = given as Paging
+    if (typeof allowPartial !== 'boolean') return issue('"allowPartial" is true or false', 'allowPartial')
     if (!isLimit(limit, most)) return issue(`The limit is a whole number from 1 to ${most}`, 'limit')
     if (after !== undefined && after !== null && lastRowOf(after) === undefined)
       return issue('"after" is the "next" of a page', 'after')
-    return { value: { after, limit } }
+    return { value: { after, limit, ...(allowPartial && { allowPartial }) } }
   }
   const described = () => ({
     type: 'object',
@@ -110,6 +112,11 @@ function pagingUpTo(most: number): StandardSchemaV1<unknown, Paging> & StandardJ
     properties: {
       after: { type: ['string', 'null'], description: 'The `next` of the page before.' },
       limit: { type: 'integer', minimum: 1, maximum: most, default: most },
+      allowPartial: {
+        type: 'boolean',
+        default: false,
+        description: 'Also take a page that is `incomplete`.',
+      },
     },
   })
   return {

@@ -200,7 +200,8 @@ const PAGE = {
     next: { type: 'string', description: 'The last page has none.' },
     incomplete: {
       const: true,
-      description: 'Only while the rows of some actor may be missing or old, or share a unique value.',
+      description:
+        'Only with `allowPartial`, or in a watch: the rows of some actor may be missing or old, or share a unique value.',
     },
   },
 }

@@ -4,9 +4,11 @@
 //   rests. It lets the event loop come round after each batch, so a call beside it waits for one batch at a time.
 // - [feed-fits-class] A reader that has named a class gets only stored states that this class can use. If a state is still at an
 //   older host, the reader waits and has its shard moved. A state that cannot be converted is skipped until it is repaired.
+// - [finite-feed-is-whole] Without `allowPartial`, a feed that ends fails at such a state, before any cursor has passed it. An error
+//   at the end would come only once: the next pass would go on from a later cursor, and succeed without that state.
 
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
-import { nameOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
 import { commandLine } from '../../../api/command-line.ts'
 import { hasCode, MeshError } from '../../../api/errors.ts'
 import type { Change, Changes, ChangesOptions } from '../../../api/indexes.ts'
@@ -15,11 +17,11 @@ import { currentScope } from '../../../kernel/call/scope.ts'
 import { argumentsIn } from '../../../kernel/call/target.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Backoff, sleep } from '../../../ports/timing.ts'
-import { type QueryParts, RETRY_MS } from '../parts.ts'
+import { BUILDING_MS, type QueryParts, RETRY_MS } from '../parts.ts'
 import type { WantedState } from '../query-requests.ts'
 import { ChangeFeed, type FeedItem, type PassEnd } from './change-feed.ts'
 import { cursorOf, type FeedCursor, textOfCursor } from './cursor.ts'
-import { changeLoops, type FeedEntry, feedLoops, type ReadBatch } from './feed-loops.ts'
+import { changeLoops, type FeedChange, type FeedEntry, feedLoops, type ReadBatch } from './feed-loops.ts'
 import { decodeState, whyStranded } from './feed-service.ts'
 
 /** After failures for this long, a feed with `follow` logs a warning, and any other gives up. */
@@ -32,12 +34,13 @@ const BATCH_BYTES = 64 * 1024
 export interface Followed {
   readonly type: string
   readonly info: TypeInfo | undefined
-  /** The reader has named no class, so it takes every state as it is stored. */
+  /** The reader has named no class, so it takes each state in the version that its host has. */
   readonly isUntyped: boolean
 }
 
 interface ChangePassOptions {
   readonly follow: boolean
+  readonly needsWhole: boolean
   readonly flush: boolean
   readonly signal: AbortSignal
 }
@@ -87,11 +90,11 @@ function batchesOf(
   parts: QueryParts,
   { type, info }: Followed,
   reader: ChangeReader,
-  { follow = true, signal }: ChangesOptions & { readonly signal: AbortSignal },
+  { follow = true, allowPartial, signal }: ChangesOptions & { readonly signal: AbortSignal },
 ): ReadBatch<FeedEntry> {
   async function* read(): AsyncGenerator<readonly FeedEntry[], undefined> {
     for (let flush = true; !signal.aborted; flush = false) {
-      yield* reader.batches({ follow, flush, signal })
+      yield* reader.batches({ follow, needsWhole: !follow && !allowPartial, flush, signal })
       if (info === undefined) checkKnown(parts, type)
       if (!follow) return
       await Promise.all([parts.readers.waiting(reader.changed()), sleep(parts.clock, PACE_MS)])
@@ -112,12 +115,26 @@ function readerOf(
   const want: WantedState = { kind: 'states', version: own?.version }
   const leftOut: FeedEntry[] = []
 
-  async function* usableItems({ flush, follow }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
+  /** Whether a reader without a class gets this state in an old shape, because no host can convert it. */
+  function isUnconverted({ actor, latest: [, , content] }: FeedItem): boolean {
+    if (!isUntyped || content === undefined) return false
+    if (content.unfit !== undefined) return true
+    const isOlder = info !== undefined && content.version < info.version
+    return isOlder && whyStranded(parts, parts.mesh.registry!.shards.of(actor)!) !== ''
+  }
+
+  async function* usableItems({
+    flush,
+    follow,
+    needsWhole,
+  }: ChangePassOptions): AsyncGenerator<readonly FeedItem[]> {
     for await (const { items } of feed.pass({ want, flush, isAwaited: true, keepsCut: !follow })) {
       const usable: FeedItem[] = []
       for (const item of items) {
         const canUse = isUsable(parts, own, item)
-        if (canUse === true || (await canUse)) usable.push(item)
+        const isGiven = canUse === true || (await canUse)
+        if (needsWhole && (!isGiven || isUnconverted(item))) throw new UnconvertedState(item) // [finite-feed-is-whole]
+        if (isGiven) usable.push(item)
         else leftOut.push({ leftOut: nameOfActor(item.actor) })
       }
       const skipped = items.find((item, n) => item !== usable[n])
@@ -130,7 +147,11 @@ function readerOf(
     }
   }
 
-  function changeOf({ actor, latest: [, , content] }: FeedItem, cursor: string): Change {
+  function changeOf(item: FeedItem, cursor: string): FeedChange {
+    const {
+      actor,
+      latest: [, , content],
+    } = item
     if (own && content && content.version > own.version)
       throw new MeshError(
         'BAD_INPUT',
@@ -144,6 +165,7 @@ function readerOf(
       args: argumentsIn(init, parts.makeRef),
       fields,
       cursor,
+      ...(isUnconverted(item) && { isUnconverted: true }),
     }
   }
 
@@ -235,6 +257,23 @@ export function isUsable(
   })
 }
 
+export const unusable = (actor: ActorKey, why: string): Error =>
+  new MeshError('ACTOR_UNAVAILABLE', `the state of ${actor} ${why}`, {
+    why: `its state ${why}`,
+    since: 0,
+    executed: 'no',
+  })
+
+/** Ends a pass that needs every state. The pass is repeated for a while, because the cause may be a host that restarts. */
+class UnconvertedState extends Error {
+  readonly actor: ActorKey
+
+  constructor({ actor, latest: [, , content] }: FeedItem) {
+    super(content?.unfit ?? 'it has no host that could do that')
+    this.actor = actor
+  }
+}
+
 /** Makes passes until one is complete. */
 async function* wholePass(
   parts: QueryParts,
@@ -257,6 +296,11 @@ async function* wholePass(
     } catch (cause) {
       if (hasCode(cause, 'CURSOR_EXPIRED')) throw cause
       failedAt ??= clock.now()
+      if (cause instanceof UnconvertedState && clock.now() - failedAt >= BUILDING_MS)
+        throw unusable(
+          cause.actor,
+          `cannot be converted: ${cause.message}. "${commandLine('mesh actors migrate', [type])}" says what to do. With allowPartial: true, the feed goes on`,
+        )
       if (clock.now() - failedAt < PATIENCE_MS) continue
       const text = `the changes of ${type} cannot be read at present: ${reasonOf(cause)}. "mesh status" says what is missing`
       if (!follow) throw new MeshError('MESH_UNAVAILABLE', text, { cause })

@@ -10,6 +10,7 @@
 import { isTombstone } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import type { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
+import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { type ActorKey, actorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import type { Change } from '../../../api/indexes.ts'
@@ -41,13 +42,15 @@ export interface ExportEnd {
   readonly leftBehind: LeftBehind
   /** The actors whose records cannot be replayed, each with the reason. */
   readonly unreadable: readonly string[]
+  /** Only if states could not be migrated, and were given as they are stored: their number, and the first with its reason. */
+  readonly unmigrated?: { readonly count: number; readonly first: string }
 }
 
 type ChangedNames = AsyncIterable<{ readonly name: string }>
 
 export interface ExportSince {
   readonly after: string
-  /** A finite pass of the change feed. */
+  /** A finite pass of the change feed, which also names the states that cannot be migrated. */
   readonly changesAfter: (cursor: string) => ChangedNames
 }
 
@@ -103,6 +106,16 @@ async function* statesIn(
   const { named, mayHave } = await scopeOf(present, type, since)
   const leftBehind = { alarms: 0, sends: 0, workflows: 0, calls: 0 }
   const unreadable: string[] = []
+  let unmigrated: ExportEnd['unmigrated']
+  /** A state that this peer cannot migrate stays as it is stored. Its `version` says so, and an import migrates it. */
+  const migratedIfPossible = (actor: ActorKey, stored: StateAndInit): Promise<StateAndInit> =>
+    migrated(parts, actor, stored).catch((error: unknown) => {
+      unmigrated = {
+        count: (unmigrated?.count ?? 0) + 1,
+        first: unmigrated?.first ?? `${actor}: ${reasonOf(error)}`,
+      }
+      return stored
+    })
   let held: Change | undefined
   const inMemory = new StatesInMemory(parts)
   for await (const batch of inBatches(named, () => present.bytes + inMemory.bytes)) {
@@ -120,7 +133,7 @@ async function* statesIn(
         else if (!mayHave(actor)) continue
       }
       if (held) yield held
-      const { state, version, init, fields = [] } = stored ? await migrated(parts, actor, stored) : {}
+      const { state, version, init, fields = [] } = stored ? await migratedIfPossible(actor, stored) : {}
       held = {
         name: nameOfActor(actor),
         state,
@@ -133,7 +146,7 @@ async function* statesIn(
   }
   const last = unreadable.length > 0 ? cursor : textOfCursor({ era, known: cut, read: cut })
   if (held) yield { ...held, cursor: last } // [export-cursor-comes-last]
-  yield { at: moment.at, leftBehind, unreadable }
+  yield { at: moment.at, leftBehind, unreadable, ...(unmigrated && { unmigrated }) }
 }
 
 function inLastBlock(present: PastActors, named: ActorBlocks): readonly ActorInBlock[] {
@@ -141,11 +154,11 @@ function inLastBlock(present: PastActors, named: ActorBlocks): readonly ActorInB
   return last ? [[named[0], last.log, last.blockNumber]] : []
 }
 
-/** A state that this peer cannot migrate stays as it is stored. Its `version` says so, and an import migrates it. */
+/** Rejects if the migration fails. */
 async function migrated(parts: PastParts, actor: ActorKey, found: StateAndInit): Promise<StateAndInit> {
   const info = parts.types.find(typeOfActor(actor))
   if (info === undefined || found.version > info.version || parts.shapes.fits(info, found)) return found
-  return parts.shapes.preview(info, actor, found).catch(() => found)
+  return parts.shapes.preview(info, actor, found)
 }
 
 async function* located(present: PastActors, type: string, names: ChangedNames): AsyncGenerator<ActorBlocks> {

@@ -184,7 +184,7 @@ test('during a deployment, each release reads the states in its own version', as
   expect(await mesh.await(states('Ticket', ['t0']))).toMatchObject([{ cents: 1000 }])
 })
 
-test('a state that cannot be migrated fails a read of its name, and is left out of a page', async () => {
+test('a state that cannot be migrated fails a read of its name, and is left out of a partial page', async () => {
   const { mesh } = await stage(3, 'a')
   const Second = release(
     class extends Ticket {
@@ -198,7 +198,7 @@ test('a state that cannot be migrated fails a read of its name, and is left out 
   mesh.crash('a')
   const { runtime } = await mesh.add('a', [Second])
   await expect(mesh.await(runtime.queries.states(Second, ['t0', 't1']))).rejects.toThrow(/t1.*not this one/)
-  const { rows } = await mesh.await(runtime.index(Second, 'open').page({ states: true }))
+  const { rows } = await mesh.await(runtime.index(Second, 'open').page({ states: true, allowPartial: true }))
   expect(rows.map(({ name }) => name)).toEqual(['t0', 't2'])
 })
 
@@ -224,7 +224,7 @@ test('right after a change at another host, a query takes one round trip, and it
   expect([await median(false), await median(true)]).toEqual([1, 2])
 })
 
-test('a state that cannot be downgraded fails a read of its name at once, and is left out of a page', async () => {
+test('a state that cannot be downgraded fails a read of its name at once, and is left out of a partial page', async () => {
   const Second = release(
     class extends Ticket {
       static readonly version = 1
@@ -247,7 +247,9 @@ test('a state that cannot be downgraded fails a read of its name at once, and is
     code: 'ACTOR_UNAVAILABLE',
     message: expect.stringMatching(/t1.*not this one.*with the newer class/),
   })
-  expect((await mesh.await(open.page({ states: true }))).rows.map(({ name }) => name)).toEqual(['t0', 't2'])
+  await expect(mesh.await(open.page({ states: true }))).rejects.toMatchObject({ code: 'INDEX_NOT_READY' })
+  const { rows } = await mesh.await(open.page({ states: true, allowPartial: true }))
+  expect(rows.map(({ name }) => name)).toEqual(['t0', 't2'])
   expect(await mesh.await(runtime.queries.states(Second, ['t1']))).toMatchObject([{ coins: 11 }])
 })
 

@@ -47,6 +47,7 @@ import { chosenHosts, definitionAt } from '../rows/index-hosts.ts'
 import { type IndexInfo, indexesOf } from '../rows/indexes.ts'
 import { coveredBy } from '../rows/selection.ts'
 import { Arbiter } from '../unique/arbiter.ts'
+import { needsTypeCheck, otherKeyTypeIn } from './bound-types.ts'
 import {
   actorsIn,
   doubtfulIn,
@@ -143,7 +144,7 @@ function whyKeysAreUncertain(replica: IndexReplica, definition: string): string 
 function whyNoCount(replica: IndexReplica, { kind }: Selection): string {
   const failed = kind === 'count' ? failedIn(replica.stored) : 0
   return failed > 0
-    ? `a count could be wrong ("counts" gives one anyway), because ${whyInDoubt(replica, failed)}`
+    ? `a count could be wrong (allowPartial gives one anyway), because ${whyInDoubt(replica, failed)}`
     : ''
 }
 
@@ -494,7 +495,12 @@ export class IndexService {
       const isTorn = isDoubled && !isDeepStrictEqual(found, before) && tries < 3
       const isIncomplete = isDoubled || hadFailed + failedIn(stored) > 0 // [incomplete-is-said]
       const result = isIncomplete && typeof found === 'object' ? { ...found, incomplete: true } : found
-      if (wasWhole && !isTorn) return { ...status, ...resultOf(result, costMs), orders, following, committed }
+      if (wasWhole && !isTorn) {
+        const answer = { ...status, ...resultOf(result, costMs), orders, following, committed }
+        if (isIncomplete || transaction?.own.length || !needsTypeCheck(selection, found)) return answer
+        const otherKeyType = await otherKeyTypeIn(selection, (probe) => this.#table!.select(stored, probe))
+        return otherKeyType === undefined ? answer : { ...answer, otherKeyType }
+      }
       before = found
     }
   }

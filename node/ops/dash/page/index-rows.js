@@ -7,7 +7,14 @@ import { plural, sentence } from './words.js'
 export async function findRows({ type, index, prefix, ...page }) {
   const status = await ask('index/status', { type, index })
   if (!status.ready) return { status }
-  const { rows, columns, next } = await ask('index/page', { type, index, prefix, ...page })
+  // `IndexProgress` says if rows may be missing, and the page leads to the actors that need a repair.
+  const { rows, columns, next } = await ask('index/page', {
+    type,
+    index,
+    prefix,
+    ...page,
+    allowPartial: true,
+  })
   return { status, actors: rows.map(({ name }) => ({ type, name })), columns, next }
 }
 
