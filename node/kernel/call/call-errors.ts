@@ -44,6 +44,14 @@ export const dropped = (actor: ActorKey, method: string, graceMs: number): MeshE
     { executed: 'unknown' },
   )
 
+/** [method-limit-aborts] */
+export const overLimit = (actor: ActorKey, method: string): MeshError<'CALL_TIMEOUT'> =>
+  new MeshError(
+    'CALL_TIMEOUT',
+    `${actor}.${method} did not end within the timeoutMs that its class gives it, so it was aborted, and its changes are discarded. Pass this.context.signal to whatever it waits for. If it only needs more time, raise options.methods.${method}.timeoutMs`,
+    { executed: 'unknown' },
+  )
+
 export function unavailable(
   { key }: Pick<Target, 'key'>,
   why: string,

@@ -92,7 +92,7 @@ export class CallWarnings {
     const others = waiting === 0 ? '' : `, and ${calls(waiting)} for it`
     const help =
       awaits === undefined
-        ? `If it hangs, "${commandLine('mesh actors restart --force', [actor])}" interrupts it, and it runs again from the actor's last change`
+        ? `If it hangs, "${commandLine('mesh actors restart --force', [actor])}" interrupts it, and it runs again from the actor's last change. A timeoutMs for the method, in options.methods of its class, ends such a run by itself`
         : `It waits for an answer of ${awaits}`
     return {
       key: `long ${method}`,

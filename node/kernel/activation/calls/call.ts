@@ -68,6 +68,10 @@ interface MethodFields {
   isInWorker?: boolean
   /** Watches `deadline` while the method awaits something (leases.ts). */
   timer?: { cancel(): void } | undefined
+  /** When the `timeoutMs` of the method's class ends its latest run [method-limit-aborts]. */
+  limitAt?: number | undefined
+  /** That time has come, and the call was cancelled for it. */
+  isOverLimit?: true
   /** The calls of the method's latest run. A companion's run has none. */
   nested?: NestedCalls | undefined
   /** Set if the call is a transaction that has failed after a write through the node: the target of that write. */

@@ -63,7 +63,7 @@ type PendingCallServices = Pick<HostServices, 'clock' | 'limits' | 'isGone' | 'b
 interface PendingCallsOwner {
   /** Whether a live actor takes the calls out of the mailbox. */
   readonly hasObject: boolean
-  readonly info?: Pick<TypeInfo, 'relaxed'>
+  readonly info?: Pick<TypeInfo, 'relaxed' | 'timeouts'>
   readonly isComputing?: boolean
   /** A large record of the actor is on its way to the replicas, and makes progress. */
   readonly isStoring?: boolean
