@@ -33,6 +33,22 @@ class Mailer extends Account {
 }
 
 class Clerk extends Actor {
+  static readonly options: ActorOptions = { methods: { sendAndCallAtOnce: { transaction: true } } }
+  async beginAndSend(): Promise<void> {
+    const account = this.context.actor(Account, 'ada')
+    account.set('granted').catch(() => {})
+    await account.send.set('revoked')
+  }
+  async sendAndCall(): Promise<void> {
+    const account = this.context.actor(Account, 'ada')
+    await account.send.set('sent')
+    await account.values()
+    await this.context.actor(Account, 'bob').ignore()
+    await account.set('called')
+  }
+  async sendAndCallAtOnce(): Promise<void> {
+    await this.sendAndCall()
+  }
   async tell(type: string, ...values: string[]): Promise<void> {
     for (const value of values) await this.context.actor(type, 'ada').send['set']!(value)
   }
@@ -66,6 +82,23 @@ const WAYS: Readonly<Record<string, SendBoth>> = {
   },
   unawaited: (mesh) =>
     Promise.all(['granted', 'revoked'].map((value) => mesh.actor(Account, 'ada').send.set(value))),
+  'in two transactions': async (mesh) => {
+    for (const value of ['granted', 'revoked'])
+      await mesh.node.transaction((tx) => tx.actor(Account, 'ada').send.set(value))
+  },
+  'in a transaction with a key, and after it': async (mesh) => {
+    const grant = () =>
+      mesh.node.transaction(
+        async (tx) => {
+          await tx.actor(Account, 'bob').set('paid')
+          await tx.actor(Account, 'ada').send.set('granted')
+        },
+        { idempotencyKey: 'order 1', name: 'grant', args: [] },
+      )
+    await grant()
+    await mesh.actor(Account, 'ada').send.set('revoked')
+    await grant()
+  },
   'with a crash of all peers in between': async (mesh) => {
     await mesh.actor(Account, 'ada').send.set('granted')
     await mesh.advance(500)
@@ -165,6 +198,49 @@ test('[unordered-send-steps-aside], also on peers without the class, and its let
   await mesh.advance('2 minutes')
   expect(await retryAll(mesh)).not.toContain('OVERTAKEN')
   expect(await mailers[0]!['values']!()).toEqual(['new', 'old'])
+})
+
+test('[transaction-posts-its-sends]: many at once send to many actors, and one that fails sends nothing', async () => {
+  const { mesh, mailer } = await stage({ peers: 3 })
+  const names = ['a', 'b', 'c', 'd', 'e', 'f']
+  const tell = (value: string, more = 0) =>
+    mesh.node.transaction(async (tx) => {
+      for (const name of names) await tx.actor(Account, name).send.set(value)
+      await tx.actor(Mailer, 'ada').send.set(value)
+      for (let n = 0; n < more; n++) await tx.actor(Account, 'a').send.ignore()
+    })
+  await Promise.all(names.map((value) => tell(value)))
+  const refused = tell('refused', 6000)
+  await expect(refused).rejects.toMatchObject({ code: 'TASK_QUEUE_FULL' })
+  await mesh.advance('5 seconds')
+  const order = await mesh.actor(Account, 'a').values()
+  expect([order.toSorted(), (await mailer.values()).toSorted()]).toEqual([names, names])
+  for (const name of names) expect(await mesh.actor(Account, name).values()).toEqual(order)
+})
+
+test('[open-write-goes-first]: a send does not pass the unawaited write that its method has begun', async () => {
+  const { mesh, account } = await stage()
+  failures.set('granted', 2)
+  await mesh.actor(Clerk, 'one').beginAndSend()
+  await mesh.advance('1 minute')
+  expect(await account.values()).toEqual(['granted', 'revoked'])
+})
+
+test('a write that overtakes a send of its own method or transaction is logged once', async () => {
+  const { mesh, lines } = await stage()
+  for (const name of ['one', 'two']) {
+    await mesh.actor(Clerk, name).sendAndCall()
+    await mesh.actor(Clerk, name).sendAndCallAtOnce()
+    await mesh.node.transaction(async (tx) => {
+      await tx.actor(Account, 'ada').send.set('sent')
+      await tx.actor(Account, 'ada').ignore()
+    })
+  }
+  expect(lines.filter((line) => line.includes('The call takes effect first'))).toEqual([
+    expect.stringContaining('Clerk.sendAndCall sends Account.set, and then calls set of'),
+    expect.stringContaining('Clerk.sendAndCallAtOnce sends Account.set, and then calls set of'),
+    expect.stringContaining('a transaction sends Account.set, and then calls ignore of'),
+  ])
 })
 
 test('sendsInOrder must be true or false', async () => {

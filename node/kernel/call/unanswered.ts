@@ -7,6 +7,8 @@
 //   finishes it like a send. The call in memory goes on too, so that its promise settles. Both have the ID that the write has in
 //   the trail, so the target runs only one of them. If the write has not left yet, it waits for that record: after a crash, the
 //   rerun could not otherwise know of it.
+// - [open-write-goes-first] That send stands ahead of the run's own sends to the same actor. A write that returns in time takes effect
+//   before those too, so the order does not depend on a delay or a crash.
 // - [checkpoint-has-no-open-calls] A checkpoint with open calls is refused. The next host would go on from that checkpoint without
 //   their promises, so their results would be lost.
 
