@@ -1,10 +1,13 @@
 // Runs a program, and says what is wrong with its outcome: the findings of the oracle, and whatever else no correct mesh does.
 
 import { setImmediate } from 'node:timers/promises'
-import { type Finding, judge, type Verdict } from './oracle.ts'
+import { Evidence } from './evidence.ts'
+import { type Excuses, type Verdict, verdictOf } from './excuses.ts'
+import { type Finding, judgeNotes } from './oracle.ts'
 import { type Outcome, play } from './play.ts'
 import type { Program } from './program.ts'
 import { judgeRepeats } from './repeats.ts'
+import { judgeSends } from './sends.ts'
 import { shrink } from './shrink.ts'
 
 export interface Checked extends Verdict {
@@ -29,12 +32,30 @@ const findingOf = (text: string): Finding => ({
 function errorsOf({ told, states, archived, letters }: Outcome): string[] {
   const notes = [...states.values()].map(({ notes }) => notes)
   const seen = JSON.stringify([[...told.values()], notes, archived]).matchAll(/"error":"([^"]*)"/g)
-  // A connection may close at any fault.
-  const codes = [...seen].map(([, code]) => code!).filter((code) => !code.startsWith('closed'))
+  const codes = [...seen].map(([, code]) => code!)
   return [...new Set([...codes, ...letters.map(({ code }) => `a dead letter with ${code}`)])]
 }
 
-async function checkOnce(program: Program): Promise<Checked> {
+/** A tame program must not even meet an error. */
+function judgeErrors({ outcome }: Evidence, excuses: Excuses): Finding[] {
+  const errors = (outcome.program.isTame ? errorsOf(outcome) : []).filter(
+    (code) => !excuses.allow('closed connection', code.startsWith('closed')),
+  )
+  // Even a tame program can deadlock. Then the fault is not to blame.
+  const isDeadlock = errors.some((error) => error.endsWith('REENTRANT_CALL'))
+  return errors.length === 0 || excuses.allow('deadlock', isDeadlock)
+    ? []
+    : [findingOf(`a correct program fails: ${errors[0]}`)]
+}
+
+export function judge(outcome: Outcome): Verdict {
+  const evidence = new Evidence(outcome)
+  return verdictOf((excuses) =>
+    [judgeNotes, judgeSends, judgeRepeats, judgeErrors].flatMap((each) => each(evidence, excuses)),
+  )
+}
+
+export async function check(program: Program): Promise<Checked> {
   const troubles: string[] = []
   const log: string[] = []
   const unhandled = (error: unknown): void => void troubles.push(`nobody has handled ${error}`)
@@ -57,19 +78,9 @@ async function checkOnce(program: Program): Promise<Checked> {
     program,
     log,
     outcome,
-    findings: [...troubles.map(findingOf), ...findings, ...judgeRepeats(outcome)],
+    findings: [...troubles.map(findingOf), ...findings],
     excuses,
   }
-}
-
-export async function check(program: Program): Promise<Checked> {
-  const checked = await checkOnce(program)
-  const errors = program.isTame && checked.outcome ? errorsOf(checked.outcome) : []
-  // Even a tame program can deadlock. Then the fault is not to blame.
-  const isDeadlock = errors.some((error) => error.endsWith('REENTRANT_CALL'))
-  if (errors.length > 0 && !isDeadlock)
-    checked.findings.push(findingOf(`a correct program fails: ${errors[0]}`))
-  return checked
 }
 
 /** The smallest form of a failed program that still has its first kind of finding. */

@@ -1,10 +1,9 @@
 // The questions that the oracle asks about the outcome of a program.
 
 import type { DeadLetter } from '../../node/api/dead-letters.ts'
-import type { Excuse } from './excuses.ts'
-import type { Note, Saw } from './note.ts'
+import { END, type Note, type Saw } from './note.ts'
 import type { Outcome } from './play.ts'
-import { everyOp, type Op } from './program.ts'
+import { everyOp, type Op, typeOf } from './program.ts'
 
 /** The other peers see the links of a killed process close well within this time. */
 const JUST_THEN_MS = 100
@@ -14,15 +13,38 @@ const FENCING_MS = 3000
 export const isAbout = ({ args, workflow, job }: DeadLetter, { id }: Op): boolean =>
   (args[0] as Op | undefined)?.id === id || workflow === id || job === id
 
+const hasOwnRun = ({ kind }: Op): boolean =>
+  ['call', 'send', 'alarm', 'step', 'job', 'message', 'transaction'].includes(kind)
+
 export class Evidence {
   readonly outcome: Outcome
   readonly #notes: ReadonlyMap<string, readonly Note[]>
+  readonly #parents: ReadonlyMap<Op, Op>
 
   constructor(outcome: Outcome) {
     this.outcome = outcome
     const archived = outcome.archived.flatMap(([, notes]) => notes)
     const living = [...outcome.states.values()].flatMap(({ notes }) => notes)
     this.#notes = Map.groupBy([...archived, ...living], ({ id }) => id)
+    this.#parents = new Map(everyOp(outcome.app).flatMap((op) => (op.ops ?? []).map((part) => [part, op])))
+  }
+
+  /** The operation, and all that it is a part of, from the inside out. */
+  pathOf(op: Op): readonly Op[] {
+    const parent = this.#parents.get(op)
+    return parent === undefined ? [op] : [op, ...this.pathOf(parent)]
+  }
+
+  /** The operations of the same method or step, with the branches. */
+  runOf(op: Op): readonly Op[] {
+    const own = (ops: readonly Op[] = []): Op[] =>
+      ops.flatMap((each) => [each, ...(hasOwnRun(each) ? [] : own(each.ops))])
+    return own(this.pathOf(op).slice(1).find(hasOwnRun)?.ops)
+  }
+
+  /** A crash can take back what this operation has stored, with all below it. */
+  isRelaxed({ actor }: Op): boolean {
+    return typeOf(actor) === 'Relaxed' && this.outcome.faults.struck.length > 0
   }
 
   /** One for each checkpoint of the method, and one for its end. */
@@ -39,11 +61,25 @@ export class Evidence {
     return everyOp(ops).some((op) => this.#notes.has(op.id) || this.incrementsOf(op) > 0)
   }
 
-  /** The letter of a deleted sender has lost its arguments, so it may be that of any operation. */
   hasLetter(op: Op): boolean {
-    const isOfDeletedSender = ({ code, cause }: DeadLetter): boolean =>
-      code === 'ERASED' && cause.startsWith('this send of a deleted')
-    return this.outcome.letters.some((letter) => isAbout(letter, op) || isOfDeletedSender(letter))
+    return this.outcome.letters.some((letter) => isAbout(letter, op))
+  }
+
+  /** Whether a letter without arguments may be that of the operation. Only an operator's deletion erases them so soon. */
+  hasErasedLetter(op: Op): boolean {
+    const isErased = this.isWiped(op.actor) || this.isWiped(this.senderOf(op))
+    const isHalfDone = this.isDeleted(op.actor) && (op.kind !== 'send' || this.hasEffect(op.ops))
+    const fits = ({ code, type, name, kind }: DeadLetter): boolean =>
+      code === 'ERASED' &&
+      type === typeOf(op.actor) &&
+      (`${type}/${name}` === op.actor || this.isDeleted(op.actor)) &&
+      (kind === 'workflow') === (op.kind === 'flow')
+    return (isErased || isHalfDone) && this.outcome.letters.some(fits)
+  }
+
+  /** The actor that makes the request. Undefined for the app. */
+  senderOf(op: Op): string | undefined {
+    return this.pathOf(op).slice(1).find(hasOwnRun)?.actor
   }
 
   /** An operator has retried its dead letter. */
@@ -91,16 +127,27 @@ export class Evidence {
     )
   }
 
-  /** `isRetried`: the work above the call may have begun anew. */
-  whyNewKey({ id, key }: Op, isRetried: boolean): Excuse | undefined {
-    const { inputs, repeatedLate } = this.outcome.world
-    if (repeatedLate.has(id)) return 'key of app and method'
-    return isRetried && key === undefined && (inputs.get(id)?.size ?? 0) > 1 ? 'other arguments' : undefined
+  /** An operator has tried to delete the actor. */
+  isWiped(actor: string | undefined): boolean {
+    return this.outcome.faults.deletions.some((deletion) => deletion.actor === actor)
   }
 
-  /** An operator has deleted the actor, perhaps with the notes of work that has ended. */
-  isWiped(actor: string | undefined): boolean {
-    return this.outcome.faults.wiped.has(actor!)
+  /** The note of the operation's end is missing, but a run has made one before an operator deleted the actor. */
+  mayBeWiped({ id, actor }: Op): boolean {
+    const notedAt = this.outcome.world.notedAt.get(id) ?? Number.POSITIVE_INFINITY
+    return (
+      !this.#notes.get(id)?.some(({ part }) => part === END) &&
+      this.outcome.faults.deletions.some((deletion) => deletion.actor === actor && notedAt < deletion.doneAt)
+    )
+  }
+
+  /** The same for any note of the operation, also of a checkpoint. */
+  mayBePartlyWiped({ id, actor }: Op): boolean {
+    const { world, faults } = this.outcome
+    const ticks = [...world.notedAt].flatMap(([note, tick]) => (note.split(' ')[0] === id ? tick : []))
+    return faults.deletions.some(
+      (deletion) => deletion.actor === actor && Math.min(...ticks) < deletion.doneAt,
+    )
   }
 
   isDeleted(actor: string | undefined): boolean {
@@ -108,10 +155,9 @@ export class Evidence {
   }
 
   /** The actor may have ended its alarms and workflows on purpose. */
-  mayHaveDropped(actor: string | undefined): boolean {
+  hasCancelled(actor: string | undefined): boolean {
     const { app, faults } = this.outcome
-    const cancels = (op: Op): boolean => op.kind === 'cancel' && op.actor === actor && faults.begun.has(op.id)
-    return this.isDeleted(actor) || everyOp(app).some(cancels)
+    return everyOp(app).some((op) => op.kind === 'cancel' && op.actor === actor && faults.begun.has(op.id))
   }
 
   get wasRestored(): boolean {

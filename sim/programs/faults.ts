@@ -6,6 +6,7 @@ import type { PeerId } from '../../mesh/ids.ts'
 import { takeBackup } from '../backup.ts'
 import { CLIENT, type Cluster } from './cluster.ts'
 import type { Fault, Op } from './program.ts'
+import { stage } from './world.ts'
 
 /** How often a fault that needs a peer looks whether another fault has let go of it. */
 const LOOK_MS = 500
@@ -26,13 +27,20 @@ export interface FaultsInit {
   readonly log: (line: string) => void
 }
 
+/** An operator's attempt to delete an actor. The times are in the world's ticks. */
+export interface Deletion {
+  readonly actor: string
+  readonly askedAt: number
+  /** Infinite unless the operator was told of its success: a deletion goes on after a timeout. */
+  doneAt: number
+}
+
 export class Faults {
   /** Those that have found a victim. */
   readonly struck: Fault['kind'][] = []
   /** When the first one has struck, on the actors' clock. */
   firstAt = Number.POSITIVE_INFINITY
-  /** The actors that an operator has tried to delete, and whose notes may be gone. */
-  readonly wiped = new Set<string>()
+  readonly deletions: Deletion[] = []
   /** For each restore, from when to when the answers of the mesh may have been taken back. On the actors' clock. */
   readonly undone: { readonly from: number; readonly to: number }[] = []
   /** By operation, how often it has begun. */
@@ -214,12 +222,16 @@ export class Faults {
     const [type, name] = actor.split('/') as [string, string]
     const options = { force: fault.force === true }
     this.#note(fault, actor)
-    if (fault.kind === 'deletion of actor') this.wiped.add(actor)
+    const deletion = { actor, askedAt: stage.world.tick(), doneAt: Number.POSITIVE_INFINITY }
+    if (fault.kind === 'deletion of actor') this.deletions.push(deletion)
     const done =
       fault.kind === 'deletion of actor'
         ? client.node.deleteActor(type, name, options)
         : client.node.admin.actors.restart(type, name, options)
     // The actor may be gone already, or out of reach.
-    await Promise.race([done.catch(() => {}), client.ended.promise])
+    const succeeded = (): void => {
+      deletion.doneAt = stage.world.tick()
+    }
+    await Promise.race([done.then(succeeded, () => {}), client.ended.promise])
   }
 }

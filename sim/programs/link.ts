@@ -84,13 +84,14 @@ function withAllowedFields(op: Op, { code, actor, inTransaction, isTop }: Place)
       ? typeOf(op.actor) === 'Indexed'
       : op.by === 'hasActor' || op.by === 'admin'
         ? hasNode
-        : op.by === 'price' || (!inTransaction && typeOf(op.actor) !== 'Own')
+        : op.by === 'price' || op.by === 'ready' || (!inTransaction && typeOf(op.actor) !== 'Own')
   // A method that refunds has to throw, and so must be in no branch whose error a race could swallow.
   const refunds = isTop && !op.unawaited ? op.refunds : undefined
   return {
     ...op,
     transaction: canTransact(op.actor) ? op.transaction : undefined,
-    throughNode: hasNode ? op.throughNode : undefined,
+    throughNode:
+      hasNode || (code === 'method' && inTransaction && op.kind !== 'read') ? op.throughNode : undefined,
     unawaited: code === 'app' || inTransaction ? undefined : op.unawaited,
 
     refunds,

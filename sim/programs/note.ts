@@ -21,6 +21,8 @@ export interface Seen {
   readonly key?: string
   /** A price, or the receipt of a payment. */
   readonly value?: number
+  /** When a send was made, in the world's ticks. */
+  readonly tick?: number
   /** How many notes the target of a tally had. */
   readonly tallied?: number
 }
@@ -38,6 +40,8 @@ export interface Note {
   readonly part: number
   /** Its place among the notes of its actor. */
   readonly place: number
+  /** When it was made, in the world's ticks. Unlike `place`, that goes on when its actor is deleted. */
+  readonly tick: number
   readonly input?: number | undefined
   readonly saw: Saw
   /** The error of a step, which its workflow has caught. */

@@ -39,7 +39,7 @@ export interface Outcome {
   /** The letters that the mesh has agreed to retry. */
   readonly retried: readonly DeadLetter[]
   readonly world: World
-  readonly faults: Pick<Faults, 'struck' | 'firstAt' | 'wiped' | 'undone' | 'begun'>
+  readonly faults: Pick<Faults, 'struck' | 'firstAt' | 'deletions' | 'undone' | 'begun'>
   /** What has not ended, or has ended with an error that nothing explains. */
   readonly troubles: readonly string[]
   readonly events: number

@@ -85,11 +85,20 @@ export interface Op {
   readonly named?: true | undefined
   /** The method leaves no note, so it does not change its own state. */
   readonly quiet?: true | undefined
-  /** The method uses the node in place of `this.context`. */
+  /** The method uses the node in place of `this.context`. In a transaction, the mesh has to refuse such a write. */
   readonly throughNode?: true | undefined
   /** How a read asks. A `price` is another one at each request, and `admin` stands for an operator's change.
-   * Default: by a method that counts the actor's notes. */
-  readonly by?: 'price' | 'states' | 'index' | 'changes' | 'watch' | 'hasActor' | 'admin' | undefined
+   * `ready` is false at the first request, and the script then throws. Default: by a method that counts the actor's notes. */
+  readonly by?:
+    | 'price'
+    | 'ready'
+    | 'states'
+    | 'index'
+    | 'changes'
+    | 'watch'
+    | 'hasActor'
+    | 'admin'
+    | undefined
   /** The argument of a call does not depend on earlier answers. */
   readonly ignoresInput?: true | undefined
   /** The mesh has to refuse this checkpoint: a second method returns it, or its method does not. */

@@ -1,9 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { check } from './check.ts'
-import { EXCUSES } from './excuses.ts'
+import { check, judge } from './check.ts'
+import { STATED, verdictOf } from './excuses.ts'
 import { programOf } from './grammar.ts'
-import { judge } from './oracle.ts'
 import { type Outcome, play } from './play.ts'
 import { everyOp, type Op, type Program } from './program.ts'
 import { runSeries } from './series.ts'
@@ -267,8 +266,53 @@ test('the oracle notices a lost call, a repeated call, a lost send and a second 
   expect(kindsOf(outcome)).toEqual(['a payment is made with two keys'])
 })
 
-test.each(Object.values(EXCUSES))('the manual states the limit "%s"', (words) => {
-  const pages = ['guarantees', 'guide/calls', 'guide/sends-and-alarms']
+test('the oracle notices a send that has overtaken another, or has outlived a deletion', async () => {
+  const app = [
+    { kind: 'send', id: 'first' },
+    { kind: 'send', id: 'second', ms: 1000 },
+  ] as const
+  const outcome = await play({ seed: 1, peers: 1, app, faults: [] })
+  const state = outcome.states.get('Plain/0a')!
+  const notes = state.notes.map((note) => ({ ...note, tick: 1000 - note.tick }))
+  const swapped = { ...outcome, states: new Map([['Plain/0a', { ...state, notes }]]) }
+  expect(judge(outcome).findings).toEqual([])
+  expect(judge(swapped).findings).toEqual([{ kind: 'a send has overtaken another', about: 'second' }])
+  const askedAt = outcome.told.get('first')!.ticks[1] + 0.5
+  outcome.faults.deletions.push({ actor: 'Plain/0a', askedAt, doneAt: askedAt })
+  expect(judge(outcome).findings).toEqual([
+    { kind: 'an earlier send has outlived a deletion', about: 'first' },
+  ])
+})
+
+test('a retry sees a read turn true, also after a once, and the oracle notices a stale answer', async () => {
+  const ops = [
+    { kind: 'pay', id: 'pay', once: true },
+    { kind: 'read', id: 'ask', by: 'ready' },
+  ] as const
+  const outcome = await play({ seed: 1, peers: 1, app: [{ kind: 'send', id: 'send', ops }], faults: [] })
+  expect([judge(outcome), outcome.letters]).toEqual([{ findings: [], excuses: [] }, []])
+  expect(outcome.world.staleAnswers.get('ask')).toBe(0)
+  outcome.world.staleAnswers.set('ask', 1)
+  expect(judge(outcome).findings).toEqual([{ kind: 'a retry has got a stale answer', about: 'ask' }])
+})
+
+test('an excuse counts if the outcome needs it, and of two that overlap, one does', () => {
+  const finding = { kind: 'wrong', about: '' }
+  const verdict = verdictOf((excuses) => {
+    excuses.allow('deadlock', true)
+    return excuses.allow('relaxed', true) || excuses.allow('next life', true) ? [] : [finding]
+  })
+  expect(verdict).toEqual({ findings: [], excuses: ['next life'] })
+})
+
+test.each(Object.values(STATED))('the manual states the limit "%s"', (words) => {
+  const pages = [
+    'guarantees',
+    'guide/calls',
+    'guide/sends-and-alarms',
+    'guide/lifecycle',
+    'operating/upgrades',
+  ]
   const texts = pages.map((page) => readFileSync(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8'))
   expect(texts.some((text) => text.includes(words))).toBe(true)
 })

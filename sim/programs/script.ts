@@ -11,6 +11,8 @@ import { stage, type World } from './world.ts'
 export type Mesh = Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states' | 'changes'>
 
 export interface ScriptInit {
+  /** That of the method, the step or the transaction. */
+  readonly id: string
   readonly mesh: Mesh
   /** Undefined in a transaction of the app. */
   readonly context?: ActorContext
@@ -85,7 +87,7 @@ export class Script {
       await this.#perform(ops)
     } catch (error) {
       this.#hasThrown = true
-      if (!UNANSWERED.includes(seenError(error).error)) this.#world.hasOwnError = true
+      if (!UNANSWERED.includes(seenError(error).error)) this.#world.failed.add(this.#init.id)
       throw error
     } finally {
       this.#hasEnded = true
@@ -118,7 +120,7 @@ export class Script {
       case 'call':
         return this.#call(op, input)
       case 'send':
-        return refOf(this.#init.mesh, op.actor).send[methodOf(op)]!(op, input).then(() => ({ input }))
+        return this.#send(op, input)
       case 'read':
         return this.#read(op)
       case 'kv':
@@ -179,6 +181,11 @@ export class Script {
     return varies ? Math.floor((length * (this.#world.draw() % 3)) / 2) : length
   }
 
+  #send(op: Op, input: number): Promise<Seen> {
+    const tick = this.#world.tick()
+    return refOf(this.#init.mesh, op.actor).send[methodOf(op)]!(op, input).then(() => ({ input, tick }))
+  }
+
   async #call(op: Op, given: number): Promise<Seen> {
     const input = op.varies ? this.#world.draw() : op.ignoresInput ? 0 : given
     const unstored = [...this.#unstored]
@@ -224,11 +231,20 @@ export class Script {
     if (isRepeat) this.#world.readAgain.add(op.id)
     if (op.by === 'admin') this.#world.unrepeatable.add(op.id)
     if (op.throughNode || UNSTORED.includes(op.by)) this.#unstored.push(op.id)
+    if (op.by === 'ready' && count === 0) {
+      const { staleAnswers } = this.#world
+      staleAnswers.set(op.id, (staleAnswers.get(op.id) ?? -1) + 1)
+      throw new Error(THROWN)
+    }
     const seen =
-      op.by === 'hasActor' || op.by === 'admin' ? {} : op.by === 'price' ? { value: count } : { count }
+      op.by === 'hasActor' || op.by === 'admin' || op.by === 'ready'
+        ? {}
+        : op.by === 'price'
+          ? { value: count }
+          : { count }
     this.#saw[op.id] = seen
     if (op.by === 'price') await this.#perform(op.ops, count)
-    else if (count === 0) await this.#perform(op.ops)
+    else if (count === 0 || op.by === 'ready') await this.#perform(op.ops)
     return seen
   }
 
@@ -239,6 +255,8 @@ export class Script {
     switch (op.by) {
       case 'price':
         return Number(await refOf(mesh, op.actor)['price']!())
+      case 'ready':
+        return Number(await refOf(mesh, op.actor)['isReady']!(op))
       case 'states':
         return countOf((await mesh.states(type, [name]))[0])
       case 'index':

@@ -73,13 +73,18 @@ export class World {
   readonly outages = new Map<string, number>()
   /** By operation, when its method has begun, on the actors' clock. */
   readonly beganAt = new Map<string, number[]>()
-  /** A run has thrown something else than the missing answer of a call, so its retry may make new calls. */
-  hasOwnError = false
+  /** By operation, the tick at which a run has first made its last note. A checkpoint's is under `<id> <part>`. */
+  readonly notedAt = new Map<string, number>()
+  /** By a read that turns true, how many more runs have seen it false than the one that has asked first. */
+  readonly staleAnswers = new Map<string, number>()
+  /** The methods and steps of which a run has thrown something else than the missing answer of a call. A retry may make new calls. */
+  readonly failed = new Set<string>()
   /** A running method has got CALL_EXPIRED. */
   hasExpiredCall = false
-  readonly #failed = new Set<string>()
+  readonly #hasFailedOnce = new Set<string>()
   readonly #hadTurn = new Set<string>()
   #draws = 0
+  #ticks = 0
 
   constructor(around: Surroundings) {
     this.around = around
@@ -96,6 +101,11 @@ export class World {
     return 1000 + this.#draws++
   }
 
+  /** Rises at each use, so it orders what happens on different peers. */
+  tick(): number {
+    return ++this.#ticks
+  }
+
   /** Alternates for each operation. */
   isTurnOf({ id }: Op): boolean {
     return !this.#hadTurn.delete(id) && Boolean(this.#hadTurn.add(id))
@@ -103,7 +113,7 @@ export class World {
 
   /** True only at the first question about an operation. */
   failsFirst({ id }: Op): boolean {
-    return !this.#failed.has(id) && Boolean(this.#failed.add(id))
+    return !this.#hasFailedOnce.has(id) && Boolean(this.#hasFailedOnce.add(id))
   }
 }
 
