@@ -13,7 +13,7 @@ import { Pools } from './modules/pools/module.ts'
 import { Queries, type QueriesOptions } from './modules/queries/queries.ts'
 import { declaredIndexes } from './modules/queries/rows/indexes.ts'
 import { RecheckLog } from './modules/rechecks/recheck-log.ts'
-import { Watches } from './modules/watches/watches.ts'
+import { Watches, type WatchesOptions } from './modules/watches/watches.ts'
 import { type WorkersOptions, workers } from './modules/workers/workers.ts'
 import { WorkflowsModule } from './modules/workflows/workflows.ts'
 
@@ -22,6 +22,7 @@ export type RuntimeInit = KernelInit &
   QueriesOptions &
   JobsOptions &
   IntervalsOptions &
+  WatchesOptions &
   WorkersOptions
 
 export class Runtime extends Kernel {
@@ -37,7 +38,7 @@ export class Runtime extends Kernel {
   constructor(init: RuntimeInit) {
     super(init, [declaredIndexes, declaredIntervals])
     this.past = this.add(new Past(this, init))
-    this.watches = this.add(new Watches(this))
+    this.watches = this.add(new Watches(this, init))
     this.connections = this.add(new ConnectionsModule(this))
     this.queries = this.add(new Queries(this, this.past, this.watches, init))
     this.workflows = this.add(new WorkflowsModule(this))

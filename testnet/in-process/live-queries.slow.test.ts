@@ -122,7 +122,7 @@ describe.each([
       await mesh.settle()
       return runs
     }
-    expect(await runsOf(mesh.advance('5 minutes'))).toEqual([])
+    expect(await runsOf(mesh.advance('5 minutes'))).toEqual(['news', 'tales', 'empty']) // One refresh.
     expect(await runsOf(mesh.actor(Author, 'ada').rename('Lady'))).toEqual(['news'])
     expect(await runsOf(mesh.actor(Author, 'bob').visit())).toEqual([])
     if (at === 'an actor') expect(await runsOf(views.visit())).toEqual([])
@@ -163,8 +163,8 @@ describe('an input that fails', () => {
       expect(values.at(-1)).toBe(nick ?? absent)
     }
     runs.length = 0
-    await mesh.advance('10s')
-    expect([values, runs]).toEqual([[absent, 'Cy', absent, 'Cyril'], []])
+    await mesh.advance('10s') // One refresh.
+    expect([values, runs.length]).toEqual([[absent, 'Cy', absent, 'Cyril'], 1])
   })
 
   test('an actor whose name was kept is asked again until it is back', async () => {
@@ -175,7 +175,7 @@ describe('an input that fails', () => {
     await mesh.advance('10s')
     await mesh.node.createActor(Author, 'ada')
     await mesh.advance('3s')
-    expect([values, runs.length]).toEqual([['Ada', 'ACTOR_DIED', ''], 2])
+    expect([values, runs.length]).toEqual([['Ada', 'ACTOR_DIED', ''], 3]) // Two changes, and one refresh.
   })
 
   test('an error that the query does not catch ends it, as it would end a call', async () => {

@@ -159,6 +159,7 @@ export class PeerNode extends BaseNode implements MeshNode {
         deployed,
         holdAlarm: (at) => time.holdAlarm(at),
         setBeat: (delayMs, beat) => time.setBeat(delayMs, beat),
+        setRefreshTimer: (delayMs, callback) => time.setRefreshTimer(delayMs, callback),
         onChange,
       },
     })

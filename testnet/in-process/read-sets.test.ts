@@ -86,7 +86,7 @@ class Mixed extends Board {
     this.#count++
   }
   arm() {
-    this.schedule.after(10_000, this.bump)
+    this.schedule.after(1000, this.bump)
   }
   declared() {
     return this.#count
@@ -111,11 +111,11 @@ test('[watch-contract]: a volatile method runs after each write, and others by w
   const changed = new Set<string>()
   for (const name of ['declared', 'undeclared', 'alarms', 'passedOn'] as const)
     actor.watch[name]().subscribe(() => changed.add(name))
-  await mesh.advance(1000)
+  await mesh.advance(250) // All steps together end before the first refresh.
   const changedBy = async (change: () => unknown): Promise<string> => {
     changed.clear()
     await change()
-    await mesh.advance(1000)
+    await mesh.advance(250)
     return [...changed].sort().join()
   }
   ran = []
@@ -124,7 +124,7 @@ test('[watch-contract]: a volatile method runs after each write, and others by w
   expect(ran).toEqual([])
   expect(await changedBy(() => actor.enter())).toBe('passedOn')
   expect(await changedBy(() => actor.arm())).toBe('alarms')
-  expect(await changedBy(() => mesh.advance(10_000))).toBe('alarms,declared,undeclared')
+  expect(await changedBy(() => mesh.advance(1000))).toBe('alarms,declared,undeclared')
 })
 
 test('only a read can be volatile', async () => {

@@ -17,6 +17,7 @@
 //   waits, as for a lost peer.
 // - [beats-only-while-waiting] Intervals never end, so their beats run only up to the time of `advance`, or while the test waits
 //   for something else. All others are skipped.
+// - [refresh-awaits-advance] Watches are refreshed at the end of `advance`, and not during it, where each run would shorten the leaps.
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
@@ -220,6 +221,17 @@ export class MeshTime implements Runs {
         timer.cancel()
       },
     }
+  }
+
+  /** The timer of the watches' refreshes [refresh-awaits-advance]. */
+  setRefreshTimer(delayMs: number, callback: () => void): { cancel(): void } {
+    const fire = (): void => {
+      const leftMs = (this.#advances[0]?.end ?? 0) - this.#actors.now
+      if (leftMs > 2 * ROUNDING_MS) timer = this.#actors.set(leftMs - ROUNDING_MS, fire)
+      else callback()
+    }
+    let timer = this.#actors.set(delayMs, fire)
+    return { cancel: () => timer.cancel() }
   }
 
   /** Resolves when nobody waits for the mesh any more, and no real timer is left. */

@@ -151,3 +151,28 @@ test('runs of watched methods are published', async () => {
   await counter.watch.get().fresh()
   expect(runs).toMatchObject([{ type: 'Counter', name: 'x', method: 'get', by: 'watch' }])
 })
+
+test('[refresh-awaits-advance]: a watch that reads the clock is right after a leap of a month, and runs only once for it', async () => {
+  const MONTH = 30 * 24 * 3600_000
+  let runs = 0
+  class Auction extends Actor {
+    static readonly options = { methods: { isOpen: { read: true } } }
+    override state = { endsAt: 0 }
+    open(): void {
+      this.state.endsAt = Date.now() + MONTH - 1000
+    }
+    isOpen(): boolean {
+      runs++
+      return Date.now() < this.state.endsAt
+    }
+  }
+  await using mesh = await createTestMesh({ actors: { Auction } })
+  await mesh.actor(Auction, 'a').open()
+  const seen: unknown[] = []
+  const watch = mesh.actor(Auction, 'a').watch.isOpen()
+  watch.subscribe(({ value }) => value !== seen.at(-1) && seen.push(value))
+  await watch.fresh()
+  runs = 0
+  await mesh.advance(MONTH)
+  expect([seen, runs]).toEqual([[true, false], 1])
+})

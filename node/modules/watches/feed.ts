@@ -92,6 +92,8 @@ export class Feed implements WatchQuery {
   trace: TraceHeaders | undefined
   /** How long the last run took, with comparing and encoding its result. */
   ranMs = 0
+  /** When the method last began, or was told to, on the monotonic clock (refresher.ts). */
+  ranAt = 0
   /** About the encoded size of the newest value. */
   bytes = 0
   /** The value of `bytes` when it was last measured instead of estimated. */

@@ -14,6 +14,7 @@ import { cutsOf } from './cuts.ts'
 import type { LiveQueryParts } from './live-query.ts'
 import { SharedStopwatch } from './reading.ts'
 import { RecentCommits } from './recent-commits.ts'
+import { Refresher, type SetRefreshTimer } from './refresher.ts'
 import type { GotFrame, ToHost, ToWatcher, WatchFrame } from './watch-frames.ts'
 import { WatchMemory } from './watch-memory.ts'
 import { admit, Watchable, type WatchableParts } from './watchable.ts'
@@ -46,9 +47,15 @@ export class HostedWatches implements HostModule {
   readonly #waiting = new Map<string, WatchFrame>()
   readonly #beats: Debounce
   readonly #memory: WatchMemory
+  readonly #refresher: Refresher
   #numbers = 0
 
-  constructor(parts: HostParts, host: Host, ofPeer: Pick<LiveQueryParts, 'inputs' | 'queryOf'>) {
+  constructor(
+    parts: HostParts,
+    host: Host,
+    ofPeer: Pick<LiveQueryParts, 'inputs' | 'queryOf'>,
+    setRefreshTimer: SetRefreshTimer | undefined,
+  ) {
     const { mesh, clock, limits, residents, turns, observers, makeRef } = parts
     const commits = new RecentCommits({
       clock,
@@ -68,6 +75,7 @@ export class HostedWatches implements HostModule {
       turn: async () => turns.take(async () => {}),
     }
     this.#memory = new WatchMemory(limits.watchBytes)
+    this.#refresher = new Refresher(clock, setRefreshTimer)
     this.#beats = new Debounce(clock, BEAT_MS, () => this.#beat())
   }
 
@@ -152,6 +160,7 @@ export class HostedWatches implements HostModule {
       entry,
       actor: new Watchable(this.#parts, entry),
       memory: this.#memory,
+      refresher: this.#refresher,
       nextNumber: () => ++this.#numbers,
       ended: (stream) => this.#ended(stream),
     })

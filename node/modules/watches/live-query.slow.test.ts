@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { actorKey } from '../../../mesh/ids.ts'
 import { sweep } from '../../../test/sweep.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, index, type Watch, type WatchState } from '../../index.ts'
@@ -405,7 +406,7 @@ test('each input has a price for its watch, its confirmations and its beats, alt
   expect(costMs).toBeCloseTo(5 * 20 * INPUT_COST_MS.beat, 1)
 })
 
-test('[watch-lets-actor-sleep]: inputs fall asleep, a stored state starts no actor, and a start alone runs no query', async () => {
+test('[watch-yields-to-memory]: inputs can sleep, a stored state starts no actor, and a start alone runs no query', async () => {
   const counts = { starts: 0, runs: 0 }
   class Sleepy extends Purse {
     static override readonly options = { ...Purse.options, idleMs: 1000 }
@@ -427,16 +428,18 @@ test('[watch-lets-actor-sleep]: inputs fall asleep, a stored state starts no act
   const [sleepy, view] = [runtime.ref(Sleepy, 'x'), runtime.ref(View, 'x')]
   const after = async (work?: Promise<unknown>) => {
     if (work) await mesh.await(work)
-    await mesh.clock.run(5000)
+    await mesh.clock.run(400)
+    runtime.host.awake(actorKey('Sleepy', 'x'))?.freeMemory()
+    await mesh.clock.run(400) // All of it comes before the first refresh.
     return { ...counts }
   }
   expect(await after(Promise.all([sleepy.take(), view.create()]))).toEqual({ starts: 1, runs: 0 })
   const stored = see(view.watch.taken(true))
-  expect(await after()).toEqual({ starts: 1, runs: 2 }) // The view's own start runs all its watches.
+  expect(await after()).toEqual({ starts: 1, runs: 1 })
   const called = see(view.watch.taken(false))
-  expect(await after()).toEqual({ starts: 2, runs: 3 })
-  expect(await after(sleepy.given())).toEqual({ starts: 3, runs: 3 })
-  expect(await after(sleepy.take())).toEqual({ starts: 4, runs: 5 })
+  expect(await after()).toEqual({ starts: 2, runs: 2 })
+  expect(await after(sleepy.given())).toEqual({ starts: 3, runs: 2 })
+  expect(await after(sleepy.take())).toEqual({ starts: 4, runs: 4 })
   expect([stored.values, called.values]).toEqual([
     [1, 2],
     [1, 2],

@@ -167,6 +167,11 @@ export class LiveQuery {
     this.#begin()
   }
 
+  /** Like {@link rerun}, unless the query is at work. Otherwise a slow method would never rest. */
+  refresh(): void {
+    if (this.#phase === 'idle') this.rerun()
+  }
+
   /** Resolves when the shown result is as fresh as a read that begins now. Never if the query stops first. */
   fresh(): Promise<void> {
     return new Promise((resolve) => {

@@ -137,7 +137,13 @@ async function stage<R extends Room>(type: ActorClass<R> = Room as never, init: 
   const host = mesh.hostOf(KEY)
   const [near, far] = ['a', 'b', 'c'].filter((name) => name !== host) as [string, string]
   const run = (ms: number) => mesh.clock.run(ms)
-  return { mesh, at, host, near, far, room: at(near), run }
+  /** Lets the watches begin, and then passivates the room as a lack of memory would. */
+  const evict = async (): Promise<void> => {
+    await run(200)
+    mesh.node(host).runtime.host.awake(KEY)!.freeMemory()
+    await mesh.untilTrue(() => mesh.node(host).runtime.host.passive === 1)
+  }
+  return { mesh, at, host, near, far, room: at(near), run, evict }
 }
 
 describe('what is shown', () => {
@@ -418,15 +424,18 @@ describe('the life of the actor', () => {
     expect(seen.values[1]!.messages[0]).toBe(seen.values[0]!.messages[0])
   })
 
-  test('[watch-lets-actor-sleep]: a watched actor is passivated, stays so, and is followed when it wakes', async () => {
-    const { mesh, at, room, host, far, run } = await stage(roomWith({ idleMs: 1000 }))
+  test('[watch-yields-to-memory]: a watched actor is passivated only for memory, and is followed when it wakes', async () => {
+    const { mesh, at, room, host, far, run, evict } = await stage(roomWith({ idleMs: 1000 }))
     const seen = see(room.watch.view())
+    await run(20_000)
+    expect(mesh.node(host).runtime.host.passive).toBe(0)
+    await evict()
     await run(20_000)
     expect([starts, mesh.node(host).runtime.host.passive, seen.last?.live]).toEqual([1, 1, true])
     const other = see(at(far).watch.view())
     await run(200)
     expect([starts, other.values]).toEqual([2, seen.values])
-    await mesh.untilTrue(() => mesh.node(host).runtime.host.passive === 1)
+    await evict()
     await mesh.await(room.post('second'))
     await run(200)
     expect(seen.values.map(({ messages }) => messages.length)).toEqual([1, 2])
@@ -438,18 +447,19 @@ describe('the life of the actor', () => {
         this.state.naps++
       }
     }
-    const { mesh, room, host, run } = await stage(Napping)
+    const { mesh, room, host, run, evict } = await stage(Napping)
     const seen = see(room.watch.naps())
+    await evict()
     await run(10_000)
     expect([seen.values, starts, mesh.node(host).runtime.host.passive]).toEqual([[0, 1], 1, 1])
   })
 
   test('a restore is a change like any other, also of a passivated actor', async () => {
-    const { mesh, room, host, run } = await stage(roomWith({ idleMs: 1000 }))
+    const { mesh, room, host, run, evict } = await stage()
     const [{ record }] = (await mesh.await(historyOfRef(room))).records as [{ record: number }] & object[]
     await mesh.await(room.post('second'))
     const seen = see(room.watch.count())
-    await mesh.untilTrue(() => mesh.node(host).runtime.host.passive === 1)
+    await evict()
     await mesh.await(restoreOne(mesh.node(host).runtime.past.backups, 'Room', 'x', { record }))
     await run(200)
     expect([seen.values, seen.last?.restarts]).toEqual([[2, 1], 0])

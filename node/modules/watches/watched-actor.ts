@@ -10,34 +10,35 @@
 //   changed after it began. So values never go back, and the newest arrives.
 // - [passes-are-throttled] A pass begins at most every 20 ms, and runs each method with equal arguments once. Otherwise
 //   watchers take the time of calls.
-// - [watch-contract] A watched method is a function of the state and its arguments, so the places that it
-//   has read say when its result can change. Nothing can observe a field of the object or the clock. A method that
-//   uses those is marked `volatile`, gets no read set, and runs after each change.
+// - [watch-contract] The places of the state that a method has read say which changes run it at once. A method that is marked
+//   `volatile` gets no read set, and runs after each change. All else, such as the clock, shows at a refresh (refresher.ts).
 // - [unread-change-runs-nothing] A pass skips a method if its last run has read nothing that has changed since.
 // - [one-update-in-flight] A stream has at most one update in flight. The next one has all that happened
 //   meanwhile, as one patch.
 // - [fresh-needs-confirmation] An update is `fresh` only if, after the watcher's request ("ask") arrived, this peer still
 //   served the actor, a quorum confirmed its journal, and all earlier changes were shown. A stream begins with such an
 //   update, and gets one at each heartbeat.
-// - [watch-lets-actor-sleep] A watch does not prevent passivation, and holds no state afterwards. Only a change, a new
-//   watcher or `fresh()` wakes the actor. A live query keeps its own actor awake while there is memory, but none that it reads.
-//   Only an actor with intervals stays awake for any watch, through `isInUse`.
+// - [watch-yields-to-memory] A watched method keeps its actor awake, because each refresh would start the actor again. If memory
+//   is short, the actor is passivated anyway, and its watches hold no state. Only an actor with intervals stays, through `isInUse`.
 
 import { decodePatch } from '../../../checkpoint/records/large-value.ts'
 import type { Bytes } from '../../../checkpoint/records/rope.ts'
-import type { BootId } from '../../../mesh/ids.ts'
+import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import { MeshError } from '../../api/errors.ts'
 import { haveSameEpochs } from '../../api/lineage.ts'
 import { outside } from '../../api/running-call.ts'
+import { RECORD } from '../../api/watch.ts'
 import type { ActorObserver } from '../../kernel/activation/shared/observers.ts'
 import { Footprint } from '../../kernel/draft/footprint.ts'
 import { tooLarge } from '../../kernel/execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
 import { type ActorEntry, isStandIn } from '../../kernel/type/actor-entry.ts'
+import { isReserved } from '../../kernel/type/reserved.ts'
 import type { Clock } from '../../ports/ports.ts'
 import { sleep } from '../../ports/timing.ts'
 import { Edition, Feed, type FeedLimits } from './feed.ts'
 import { LiveQuery, type LiveQueryParts, PASS_MS, type QueryOwner, type WatchWork } from './live-query.ts'
+import type { Readiness, Refreshable, Refresher } from './refresher.ts'
 import {
   type GotFrame,
   keyOfQuery,
@@ -90,6 +91,7 @@ export interface WatchedActorInit extends FeedLimits, LiveQueryParts {
   readonly actor: Watchable
   readonly clock: Clock
   readonly memory: WatchMemory
+  readonly refresher: Refresher
   readonly nextNumber: () => number
   /** Called for each stream that ends. */
   readonly ended: (stream: OutgoingWatchStream) => void
@@ -103,7 +105,7 @@ const takesTooMuch = (title: string, bytes: number): Error =>
     `the watches at the host of ${title} have filled their share of its memory, and this one was among the largest, with ${bytes} bytes in its value and inputs. Watch less at a time, let watchers share equal arguments, or raise memoryBytes (--memory)`,
   )
 
-export class WatchedActor implements ActorObserver {
+export class WatchedActor implements ActorObserver, Refreshable {
   readonly entry: ActorEntry
   readonly #init: WatchedActorInit
   /** The feeds that new watchers join, by their queries. */
@@ -154,9 +156,9 @@ export class WatchedActor implements ActorObserver {
     return (this.#behind ?? this.#passing)?.promise
   }
 
-  /** A live query keeps its actor awake. Otherwise each change of an input would start the actor, and a start runs all watches. */
+  /** [watch-yields-to-memory] */
   get needsObject(): boolean {
-    return this.#queries.values().some(({ isDetached }) => isDetached)
+    return this.#queries.entries().some(([feed, query]) => query.isDetached || this.#isRefreshed(feed))
   }
 
   /** A stream that runs no method only follows the stored state. */
@@ -188,6 +190,7 @@ export class WatchedActor implements ActorObserver {
       if (runsMethod(feed)) {
         this.#standInArgs ??= frame.init
         this.#queries.set(feed, new LiveQuery(feed, this.#owner))
+        if (this.#isRefreshed(feed)) this.#init.refresher.add(feed, this)
       }
       this.#rerun(feed)
     }
@@ -222,6 +225,7 @@ export class WatchedActor implements ActorObserver {
       if (this.#feeds.get(key) === feed) this.#feeds.delete(key)
       this.#streams.delete(feed)
       this.#init.memory.delete(feed)
+      this.#init.refresher.delete(feed)
       this.#stale.delete(feed)
       this.#queries.get(feed)?.stop()
       this.#queries.delete(feed)
@@ -261,7 +265,26 @@ export class WatchedActor implements ActorObserver {
     this.#isBeating = false
   }
 
-  /** Frees all values, and keeps their digests, so a sleeping actor's watches take little memory [watch-lets-actor-sleep]. */
+  readiness(): Readiness {
+    return this.#init.actor.readiness()
+  }
+
+  refresh(feed: Feed): void {
+    const query = this.#queryOf(feed)
+    if (query === undefined) this.#rerun(feed)
+    else query.refresh()
+  }
+
+  wake(): Promise<void> {
+    return this.#owner.read(async () => {}).catch(() => {}) // The passes meet the error too, and try again.
+  }
+
+  /** Whether the feed runs the app's code on the present state. The mesh's own methods depend on their state alone. */
+  #isRefreshed({ method, cut }: Feed): boolean {
+    return method !== RECORD && cut === undefined && !isReserved(typeOfActor(this.entry.key))
+  }
+
+  /** Frees all values, and keeps their digests, so a sleeping actor's watches take little memory [watch-yields-to-memory]. */
   passivated(): void {
     for (const feed of this.#streams.keys()) feed.forget()
     for (const { base } of this.#all()) base?.forget()
@@ -289,7 +312,7 @@ export class WatchedActor implements ActorObserver {
     if (stream.sent === 0 && proven === undefined) return // [fresh-needs-confirmation]
     if ('error' in shown) return this.#end(stream, shown.error)
     const patch = shown.edition.patchFrom(stream.base)
-    if (patch === 'forgotten') return this.#rerun(feed) // the value was freed at passivation [watch-lets-actor-sleep]
+    if (patch === 'forgotten') return this.#rerun(feed) // the value was freed at passivation [watch-yields-to-memory]
     const { maxBytes, nextNumber, actor } = this.#init
     if (patch !== undefined && patch.length > maxBytes)
       return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))

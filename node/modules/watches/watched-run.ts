@@ -148,6 +148,7 @@ function run(parts: WatchedParts, feed: Feed, reading: WatchReading): boolean | 
     return true
   }
   const since = clock.now()
+  feed.ranAt = since
   const billedSince = billedTime(clock)
   // Only the first run is traced, because later ones serve all watchers.
   const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)

@@ -12,20 +12,28 @@ import { HostedWatches } from './hosted-watches.ts'
 import { WatchInputs } from './inputs.ts'
 import { queryOf } from './query.ts'
 import { isSyncedWatch, WatchReader } from './reader.ts'
+import type { SetRefreshTimer } from './refresher.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { WatchQuery } from './watch-frames.ts'
+
+export interface WatchesOptions {
+  /** A test mesh puts refreshes off while its clock leaps. */
+  readonly harness?: { readonly setRefreshTimer: SetRefreshTimer }
+}
 
 export class Watches implements Module {
   readonly subscriptions: Subscriptions
   readonly provides: NonNullable<Module['provides']>
   readonly #parts: KernelParts
+  readonly #setRefreshTimer: SetRefreshTimer | undefined
   #hosted: HostedWatches | undefined
 
-  constructor({ parts }: Kernel) {
+  constructor({ parts }: Kernel, { harness }: WatchesOptions) {
     const { mesh, clock } = parts
     const subscriptions = new Subscriptions(parts, () => this.hosted)
     mesh.answer(CUT, (asked) => this.hosted.commits.cut(asked))
     this.#parts = parts
+    this.#setRefreshTimer = harness?.setRefreshTimer
     this.subscriptions = subscriptions
     this.provides = {
       watch: (target, method, args, options) => {
@@ -39,7 +47,7 @@ export class Watches implements Module {
 
   host(parts: HostParts, host: Host): HostedWatches {
     const inputs = new WatchInputs(parts.clock, (...followed) => this.subscriptions.follow(...followed))
-    this.#hosted = new HostedWatches(parts, host, { inputs, queryOf: this.queryOf })
+    this.#hosted = new HostedWatches(parts, host, { inputs, queryOf: this.queryOf }, this.#setRefreshTimer)
     return this.#hosted
   }
 
