@@ -200,6 +200,41 @@ test('[blame-only-running-work] [quarantine-is-a-pause]: a call that takes secon
   expect([await code(call), ended.length]).toEqual(['QUARANTINED', 3])
 })
 
+const MINUTE_MS = 60_000
+
+test('[blame-only-running-work]: a long call outlasts three kills that lie minutes apart', async () => {
+  const { at } = await supervised()
+  const caller = at.head
+  await at.place('a', at.others(caller)[0]!, 'a1')
+  const work = Promise.withResolvers<void>()
+  deadly.pause = () => work.promise
+  const call = at.send(caller, 'a', 'later', [], 60 * MINUTE_MS)
+  for (let kills = 0; kills < 3; kills++) {
+    const killAt = at.mesh.clock.now + 2.5 * MINUTE_MS
+    await until(at, 'the time has come', () => at.mesh.clock.now >= killAt, 3)
+    if (at.owner('a') === caller) throw new Error('the caller has become the host')
+    at.mesh.kill(at.owner('a'))
+  }
+  work.resolve()
+  const seen = watch(call)
+  await until(at, 'it is answered', () => seen.settled)
+  await expect(call).resolves.toBeUndefined()
+})
+
+test('[blame-only-running-work]: a call that takes 90 seconds to end its host is quarantined after four hosts', {
+  tags: 'night',
+}, async () => {
+  const { at, ended } = await supervised()
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  await at.place('a', one, 'a1')
+  deadly.is = (what) => what === 'later'
+  deadly.pause = () => new Promise((resolve) => at.mesh.clock.set(1.5 * MINUTE_MS, resolve))
+  const call = at.send(zero, 'a', 'later', [], 60 * MINUTE_MS)
+  const seen = watch(call)
+  await until(at, 'it is answered', () => seen.settled, 10)
+  expect([await code(call), ended.length]).toEqual(['QUARANTINED', 4])
+})
+
 test('[blame-only-running-work] [quarantine-is-a-pause]: a call that is abandoned, and repeated only after its actor has run steadily, ends three hosts, too', async () => {
   const { at, ended } = await supervised()
   const [zero, one] = at.ids as [PeerId, PeerId]

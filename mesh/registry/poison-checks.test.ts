@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyValidated } from '../test-support/apply-validated.ts'
 import { withClasses } from '../test-support/classes.ts'
-import { isProven, isQuarantined } from './poison-checks.ts'
+import { LAWS_VERSION } from '../versions.ts'
+import { fadeMsOf, isProven, isQuarantined } from './poison-checks.ts'
 import { emptyRegistry } from './state.ts'
 import type { Command, HostWork, ShardEntry } from './types.ts'
 
@@ -10,7 +11,7 @@ const KILLER: HostWork = { method: 'parse', args: 'poison' }
 const INNOCENT: HostWork = { method: 'parse', args: 'a book' }
 
 /** One actor, owned by one boot of peer a after the other. */
-function lostAgainAndAgain() {
+function lostAgainAndAgain(version = LAWS_VERSION) {
   const key = actorKey('Parser', 'a')
   const table = emptyRegistry(logKey('log-0'))
   let n = 0
@@ -40,6 +41,7 @@ function lostAgainAndAgain() {
     })
   }
   admit()
+  table.version = version
   apply({ kind: 'shard', actor: key, owner: boot })
   const shard = (): ShardEntry => table.shards.get(key)!
   const works = (...all: readonly HostWork[]) =>
@@ -50,6 +52,7 @@ function lostAgainAndAgain() {
     trying: (...all: readonly HostWork[]) => apply({ kind: 'trying', boot, works: works(...all) }),
     tried: (work: HostWork, isLost = false) =>
       apply({ kind: 'tried', boot, ...(isLost && { lostAt: 0 }), works: works(work) }),
+    fade: (work: HostWork) => apply({ kind: 'tried', boot, hasFaded: true, works: works(work) }),
     /** Its host ends, is started again, and is its owner again. */
     loseHost: (isCutOff = false) => {
       const gone = boot
@@ -128,4 +131,43 @@ test.each([
     else tried(KILLER, true)
     expect(shard().poisonChecks!.map(isProven)).toEqual([lost === most])
   }
+})
+
+test.each([
+  [0.5, 3],
+  [1.5, 4],
+  [5, 6],
+  [60, 9],
+])(
+  '[blame-only-running-work] work that meets a crash after %d minutes of each run is quarantined at crash %i',
+  (minutes, last) => {
+    const { trying, fade, loseHost, shard } = lostAgainAndAgain()
+    loseHost()
+    for (let crash = 2; crash <= last; crash++) {
+      trying(KILLER)
+      if (fadeMsOf(shard().poisonChecks![0]!) < minutes * 60_000) fade(KILLER)
+      loseHost()
+      expect(shard().poisonChecks!.some(isQuarantined)).toBe(crash === last)
+    }
+  },
+)
+
+test('earlier blame fades too, but not that of proven poison', () => {
+  const { trying, tried, fade, loseHost, lost } = lostAgainAndAgain()
+  for (let time = 0; time < 2; time++) {
+    trying(KILLER)
+    tried(KILLER, true)
+    trying(INNOCENT)
+    loseHost()
+  }
+  trying(KILLER, INNOCENT)
+  for (const work of [KILLER, INNOCENT]) fade(work)
+  expect(lost()).toEqual({ poison: 2, 'a book': 0 })
+})
+
+test('[write-by-mesh-version] before mesh version 3, a fading ends the check, as it does for 0.7', () => {
+  const { trying, fade, shard } = lostAgainAndAgain(LAWS_VERSION - 1)
+  trying(KILLER)
+  fade(KILLER)
+  expect(shard().poisonChecks).toBeUndefined()
 })

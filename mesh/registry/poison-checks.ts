@@ -3,7 +3,8 @@
 // the registry knows what was running there.
 //
 // - [blame-only-running-work] Only work that was registered at a lost host is blamed. Work that had ended there, or had
-//   not begun, is not.
+//   not begun, is not. A registration fades, with all earlier blame, once its run has lasted for a minute, because long work
+//   meets crashes by chance. Each fading doubles that time, so slow poison is blamed too, after a few more crashes.
 // - [quarantine-is-a-pause] Work that was there at three crashes is quarantined. That can be chance, or the fault of a
 //   neighbour. So it runs again after a pause, which grows with each further crash, and one good run clears it.
 // - [waiting-call-blamed-once] The exception to [blame-only-running-work]: a call is registered while it waits for its
@@ -15,6 +16,7 @@
 //   if it starts for new calls.
 
 import { type ActorKey, typeOfActor } from '../ids.ts'
+import { LAWS_VERSION } from '../versions.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   ActorWork,
@@ -38,12 +40,18 @@ const PROVEN_LOST = MOST_LOST + 3
  */
 const MAX_POISON_CHECKS = 1000
 
+/** How long a run lasts before its registration first fades. Most poison is quicker, and costs no further crash. */
+const FADE_FIRST_MS = 60_000
+
 const done: CommandResult = { ok: true }
 
 export const isQuarantined = ({ lost }: Pick<PoisonCheck, 'lost'>): boolean => lost >= MOST_LOST
 /** Only such a send or alarm becomes a dead letter. Until then it waits. */
 export const isProven = ({ lost, isCulprit }: Pick<PoisonCheck, 'lost' | 'isCulprit'>): boolean =>
   isCulprit === true || lost >= PROVEN_LOST
+/** How long the work's next run has to last for its blame to fade [blame-only-running-work]. Known poison keeps its blame. */
+export const fadeMsOf = (blame: Pick<PoisonCheck, 'lost' | 'isCulprit' | 'fadings'>): number =>
+  isProven(blame) ? Number.POSITIVE_INFINITY : FADE_FIRST_MS * 2 ** (blame.fadings ?? 0)
 export const isSame = (a: HostWork, b: HostWork): boolean => a.method === b.method && a.args === b.args
 
 /**
@@ -106,10 +114,10 @@ const newest = (poisonChecks: readonly PoisonCheck[]): readonly PoisonCheck[] =>
         ...poisonChecks.filter((poisonCheck) => !isQuarantined(poisonCheck)).slice(-MAX_POISON_CHECKS),
       ]
 
-/** The work has ended without crashing its host. With `lostAt`, it has crashed its worker, or the last host. */
+/** The work has ended without crashing its host. With `lostAt`, it has crashed its worker, or the last host. With `hasFaded`, it goes on. */
 export function tried(
   table: RegistryTable,
-  { boot, lostAt, isCulprit, works }: Command & { kind: 'tried' },
+  { boot, lostAt, isCulprit, hasFaded, works }: Command & { kind: 'tried' },
 ): CommandResult {
   for (const work of works) {
     const { actor: key, epoch } = work
@@ -117,6 +125,7 @@ export function tried(
     if (!shard?.poisonChecks) continue
     const poisonChecks = shard.poisonChecks.flatMap((poisonCheck): PoisonCheck | [] => {
       if (!isOf(poisonCheck, work)) return poisonCheck
+      if (hasFaded && table.version >= LAWS_VERSION) return faded(poisonCheck)
       if (lostAt === undefined) return []
       const next = { ...blamedOnce(poisonCheck, lostAt), epoch: 0 }
       if (isCulprit) return { ...next, lost: Math.max(RELAPSED_LOST, poisonCheck.lost), isCulprit }
@@ -128,6 +137,12 @@ export function tried(
   }
   return done
 }
+
+/** The entry stays for its count of fadings. With the epoch 0, the next crash does not blame it. */
+const faded = (poisonCheck: PoisonCheck): PoisonCheck =>
+  isProven(poisonCheck)
+    ? poisonCheck
+    : { ...poisonCheck, lost: 0, lostAt: 0, epoch: 0, fadings: (poisonCheck.fadings ?? 0) + 1 }
 
 const blamedOnce = (poisonCheck: PoisonCheck, lostAt: number): PoisonCheck => ({
   ...poisonCheck,

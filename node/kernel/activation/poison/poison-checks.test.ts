@@ -57,7 +57,7 @@ function poisonChecksWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
     (registry.shards.of(entry.key)!.poisonChecks ?? [])
       .filter(({ epoch }) => epoch === 5)
       .map(({ args }) => args)
-  return { clock, on, begin, begun, onRecord, made }
+  return { clock, on, begin, begun, onRecord, made, registry }
 }
 
 test('[suspects-spread-out]: blamed work takes turns, and nothing else waits for it', async () => {
@@ -153,4 +153,29 @@ test('[waiting-call-blamed-once]: a call that waits for its actor is on record u
   answered!()
   await clock.run(200)
   expect(onRecord()).toEqual([])
+})
+
+test.each([
+  [2, ['x']],
+  [3, []],
+])(
+  '[write-by-mesh-version]: at mesh version %i, a minute of running leaves %j registered',
+  async (version, left) => {
+    const { clock, begin, onRecord, registry } = poisonChecksWith(['x'])
+    registry.version = version
+    void begin('x')
+    await clock.run(59_000)
+    expect(onRecord()).toEqual(['x'])
+    await clock.run(2000)
+    expect(onRecord()).toEqual(left)
+  },
+)
+
+test('[waiting-call-blamed-once]: a call that only waits does not clear the count of its fadings', async () => {
+  const { clock, made, registry } = poisonChecksWith([])
+  const poisonChecks = [{ ...work('x'), actor: entry.key, lost: 0, lostAt: 0, epoch: 0, fadings: 2 }]
+  registry.shards.set(entry.key, { ...entry, poisonChecks })
+  made.expect(entry, () => work('x'))
+  await clock.run(20_000)
+  expect(registry.shards.of(entry.key)!.poisonChecks).toEqual(poisonChecks)
 })
