@@ -38,7 +38,6 @@ const STEADY = [
   'tries another shelf',
   'runs branches',
   'books through another',
-  'passes chance with a key',
   'is impatient',
   'throws before it writes',
   'throws after a key',
@@ -46,6 +45,7 @@ const STEADY = [
 ] as const
 const ERRATIC = [
   'passes chance on',
+  'passes chance with a key',
   'picks a shelf by chance',
   'leaves a call out by chance',
   'runs branches that ask alike',

@@ -37,6 +37,10 @@ class Account extends Actor {
     if (amount > this.state.balance) throw new Error('no funds')
     return this.deposit(-amount)
   }
+  /** Changes nothing while the account is empty, and has a large result. */
+  clear() {
+    return String(this.state.balance).padEnd(10_000 + this.open(0))
+  }
   balance() {
     return this.state.balance
   }
@@ -72,6 +76,15 @@ test('[write-awaits-unrecorded]: a read of a caller without the class does not s
   await everyCrash({ peers, only: (crash) => /^before \d+$/.test(crash) }, async (mesh) => {
     await mesh.actor(Account, 'ada').open(0)
     expect(await mesh.actor(Auditor, 'one').work()).toBe(0)
+  })
+})
+
+test('[earlier-answers-go-first]: a write with a large answer and no change stays before the next', async () => {
+  await everyCrash({ actors, only: (crash) => /^after \d+$/.test(crash) }, async (mesh) => {
+    const account = mesh.actor(Account, 'ada')
+    await account.open(0)
+    const [before] = await Promise.all([account.clear(), account.deposit(9)])
+    expect([before.trim(), await account.balance()]).toEqual(['0', 9])
   })
 })
 

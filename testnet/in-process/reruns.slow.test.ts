@@ -146,13 +146,13 @@ async function crashing(by: string, code: typeof work, peers = 3) {
 }
 
 describe.each(KINDS)('the rerun of a %s', (by) => {
-  test('gets the first results for the same arguments, or the same key', async () => {
+  test('gets the first results for the same arguments, also with a key', async () => {
     const results: number[] = []
     const ended = await crashing(by, async (context) => {
       const { actor, time } = context
       for (const item of ['a', 'b']) results.push(await actor(Book, 'shop').add(item, { at: time }))
       await actor(Book, 'between').forward('shop', 'c', context.randomUUID())
-      await actor(Book, 'between').with({ idempotencyKey: 'd' }).forward('shop', 'd', Date.now())
+      await actor(Book, 'between').with({ idempotencyKey: 'd' }).forward('shop', 'd', time)
       await actor(Book, 'bank').charge([30, time])
       await actor(Book, 'cart').end(time)
     })
@@ -244,9 +244,16 @@ describe('[nested-write-leaves-record]: after a crash of both actors, a call tha
 test('even with a key for each item, a rerun may not change the items', async () => {
   const ended = await crashing('step', async ({ actor }, run) => {
     for (const item of run === 1 ? 'ab' : 'cb')
-      await actor(Book, 'shop').with({ idempotencyKey: item }).add(item, new Date())
+      await actor(Book, 'shop').with({ idempotencyKey: item }).add(item)
   })
   expect(ended).toMatchObject({ shop: 'a,b', errors: ['AMBIGUOUS_RERUN'] })
+})
+
+test('[whole-request-is-compared]: a rerun may not give a keyed call other arguments', async () => {
+  const ended = await crashing('step', ({ actor }, run) =>
+    actor(Book, 'shop').with({ idempotencyKey: 'order' }).add(`run ${run}`),
+  )
+  expect(ended).toMatchObject({ shop: 'run 1', errors: ['AMBIGUOUS_RERUN'] })
 })
 
 test('the retry of an ambiguous step makes all its calls anew', async () => {

@@ -57,6 +57,12 @@ class Till extends Actor {
   async chargePrice(): Promise<number> {
     return this.charge(await priceOf(this.context))
   }
+  note() {
+    world.effects.push(this.context.idempotencyKey)
+  }
+  async passOn() {
+    await this.context.actor(Till, 'b').send.note()
+  }
   async remind() {
     await effect(this.context, 'remind')
     hiccup('the printer', 3)
@@ -236,6 +242,20 @@ test.for(Object.entries(TASKS))(
   },
 )
 
+test.for(KINDS)('%s keeps its answers through a deployment', { tags: 'night' }, async ([, begin]) => {
+  const { mesh, order } = await stage(mailsAndAsks, { peers: 3 })
+  await begin(order)
+  await mesh.advance(100)
+  await mesh.deploy({ actors })
+  await mesh.actor(Tea, 'green').raise()
+  if (begin === keyed) await keyed(order)
+  await mesh.advance('30s')
+  const { deadLetters } = mesh.node.admin
+  await deadLetters.retry((await deadLetters.list()).map(({ id }) => id))
+  await mesh.advance('10s')
+  expect([await order.outcomes(), world.effects]).toEqual([[[40, 50]], ['mail']])
+})
+
 test.for(Object.entries(TASKS))(
   '[throw-awaits-works]: %s keeps a work that ends after the throw',
   async ([, begin]) => {
@@ -359,6 +379,47 @@ test.for<[string, Code, string[]]>([
   await raiseBeforeRetries(mesh, TASKS['a send'])
   expect(await letters.list()).toMatchObject([{ repeats: [...writes, 'this.context.once'] }])
   expect(world.effects).toEqual(['remind'])
+})
+
+test('[keys-follow-the-work]: a forced retry gives the sends of its calls their first keys', async () => {
+  const { mesh, letters } = await stage(async (context) => {
+    await context.actor(Till, 'a').passOn()
+    hiccup('the printer')
+  })
+  await raiseBeforeRetries(mesh, TASKS['a send'])
+  await letters.retry(
+    (await letters.list()).map(({ id }) => id),
+    { force: true },
+  )
+  await mesh.advance('10s')
+  expect(world.effects).toEqual([expect.any(String), world.effects[0]])
+})
+
+test.for(KINDS)(
+  '[kv-write-is-an-anchor]: %s is retried after its writes to the store, and repeats none',
+  async ([, begin]) => {
+    const { mesh } = await stage(async ({ kv }) => {
+      const count = ((await kv.get<number>('count'))?.value ?? 0) + 1
+      await kv.put('count', count)
+      await Promise.all(Array.from({ length: 20 }, (_, n) => kv.put(`copy ${n}`, count)))
+      hiccup('the printer', 2)
+      return count
+    })
+    expect([await raiseBeforeRetries(mesh, begin), (await mesh.kv.get('count'))?.value]).toEqual([[1], 1])
+  },
+)
+
+test('[kv-write-is-an-anchor]: a send that has freed its lock in the store is not retried', async () => {
+  const { mesh, letters } = await stage(async ({ kv }) => {
+    await kv.put('lock', 'mine')
+    try {
+      hiccup('the printer')
+    } finally {
+      await kv.delete('lock')
+    }
+  })
+  expect(await raiseBeforeRetries(mesh, TASKS['a send'])).toEqual([])
+  expect(await letters.list()).toMatchObject([{ attempts: 1, repeats: { length: 2 } }])
 })
 
 test('a key whose call has got past a once refuses other arguments', async () => {

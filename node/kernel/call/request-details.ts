@@ -5,7 +5,8 @@
 //   a constructor, and go on as if the actor had that one.
 //
 // `timeoutMs`, `maxRetries` and `signal` are no details. They say only how long the caller waits, and may follow from the clock.
-// An `idempotencyKey` with its `keyOwner` takes the place of the arguments (`requestOf`).
+// An `idempotencyKey` with its `keyOwner` takes the place of the arguments (`requestOf`). From mesh version 3 on, their digest is a
+// detail, or a rerun would go on as if the call had been made with its new arguments.
 //
 // The seed of a nested call includes its details. Two calls that differ only in those may change places in a rerun, and each has to
 // keep its ID. Work from mesh version 1 has to keep its seeds, so its requests have no details [work-keeps-its-version].
@@ -20,6 +21,7 @@ export const DETAILS_VERSION = 2
 
 /** By name, what an error calls each detail. An error never shows a value, because the arguments of a constructor may be secrets. */
 const DETAILS = {
+  digest: 'its arguments',
   init: "the arguments of the actor's constructor",
   mustExist: 'the option mustExist',
   durability: 'the option durability',
@@ -52,9 +54,10 @@ function hashOfInit(init: Uint8Array): string | undefined {
 export function detailsOfCall(
   { init }: Pick<Target, 'init'>,
   { mustExist, durability }: Pick<CallFrame, 'mustExist' | 'durability'>,
+  digest?: string,
 ): string | undefined {
-  if (init.length === 0 && !mustExist && !durability) return undefined
-  return textOfDetails({ init: hashOfInit(init), mustExist, durability })
+  if (init.length === 0 && !mustExist && !durability && !digest) return undefined
+  return textOfDetails({ digest, init: hashOfInit(init), mustExist, durability })
 }
 
 /** For an error: the details in which two results of {@link textOfDetails} differ. */

@@ -73,6 +73,11 @@ export class NewLines implements LargeTrail {
     return this.#unsaved.some(([kind]) => kind !== 'asked')
   }
 
+  /** The lines that are not stored yet. None if the trail is unrepeatable, because those lines have lost their data. */
+  get unsaved(): readonly TrailLine[] {
+    return this.#isUnrepeatable ? [] : this.#unsaved
+  }
+
   get hasUnsavedError(): boolean {
     return this.#unsaved.some((line) => line[0] === 'answered' && line[3])
   }

@@ -36,6 +36,7 @@ interface StoredRequest {
   /** As the trail has them, so large ones are a hash. */
   readonly args: Uint8Array
   hasEffect: boolean
+  hasReturned?: boolean
 }
 
 /** The titles of {@link storedWrites}. For work that ends without another run. */
@@ -54,7 +55,7 @@ export function storedWrites(lines: readonly TrailLine[]): readonly StoredReques
     if (line[0] === 'unrepeatable')
       requests.push({ title: UNSTORED_WRITES, args: new Uint8Array(), hasEffect: true })
     const answered = line[0] === 'answered' ? requests[line[1]] : undefined
-    if (answered) answered.hasEffect = line[4] === true
+    if (answered) Object.assign(answered, { hasEffect: line[4] === true, hasReturned: !line[3] })
   }
   return [...requestsByPart.values()].flat().filter(({ hasEffect }) => hasEffect)
 }

@@ -6,7 +6,7 @@
 //   owner the call may run again, on a state that it did not change.
 // - [earlier-answers-go-first] An app calls `remove('tea')`, which finds nothing, and at once `add('tea')`. If only `add` had a record,
 //   a crash would let the retry of `remove` run after it. So a write's first record follows one for each earlier write of its
-//   caller that has none, and whose answer the caller may lack. Large answers are left out: they would flood the log.
+//   caller that has none, and whose answer the caller may lack.
 // - [nested-write-leaves-record] The answer of a nested write is always recorded. Its caller may have gone on from that answer,
 //   while a former host of the caller still sends the call.
 
@@ -18,7 +18,7 @@ import { kept } from '../../../../checkpoint/records/kept.ts'
 import { type CallerId, isBoot } from '../../../../mesh/ids.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { type Answer, attemptOf, type CallFrame, errorAnswer, type Reply } from '../../messages/frames.ts'
-import type { ActorParts } from '../calls/live-actor-init.ts'
+import type { LiveActorInit } from '../calls/live-actor-init.ts'
 import { errorIdOf, finalErrorIdOf, isSend } from '../shared/callers.ts'
 import type { OutputGate } from './output-gate.ts'
 
@@ -29,11 +29,16 @@ export class AnsweredCalls {
   readonly #log: ActorLog
   readonly #isGone: (caller: CallerId) => boolean
   readonly #gate: OutputGate
+  readonly #pending: LiveActorInit['pending']
+  readonly #reads: ReadonlySet<string>
   #sweepAt = MIN_CALLERS_TO_SWEEP
   /** By caller, the methods of the writes for [earlier-answers-go-first], by their numbers. Made on demand. */
   #awaitingRecord: Map<CallerId, Map<number, string>> | undefined
 
-  constructor({ log, services }: ActorParts, gate: OutputGate) {
+  constructor(parts: Pick<LiveActorInit, 'log' | 'services' | 'pending' | 'info'>, gate: OutputGate) {
+    const { log, services } = parts
+    this.#pending = parts.pending
+    this.#reads = parts.info.readOnly
     this.#log = log
     this.#isGone = services.isGone
     this.#gate = gate
@@ -85,9 +90,9 @@ export class AnsweredCalls {
   }
 
   /** Notes a write that has left no record, after {@link addUnrecorded} [earlier-answers-go-first]. */
-  noteUnrecordedWrite(frame: CallFrame, answer: Answer): void {
+  noteUnrecordedWrite(frame: CallFrame): void {
     const { id, method, lowWaterMarks } = frame
-    if (id.path !== '' || !isBoot(id.caller) || payloadOf(answer) >= LARGE_PAYLOAD_BYTES) return
+    if (id.path !== '' || !isBoot(id.caller)) return
     if (this.#gate.relaxed(frame) !== undefined) return // The answer leaves at once, long before any later record.
     this.#awaitingRecord ??= new Map()
     const callers = this.#awaitingRecord
@@ -103,6 +108,7 @@ export class AnsweredCalls {
 
   /** Call it in the turn of a write, before anything of that write is recorded [earlier-answers-go-first]. */
   recordEarlier(frame: CallFrame): void {
+    this.#pending.refused?.recordBefore(frame, this.#log, this.#reads) // [refusals-go-first]
     const { caller } = frame.id
     const writes = this.#awaitingRecord?.get(caller)
     if (writes === undefined) return

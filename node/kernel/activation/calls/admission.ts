@@ -40,6 +40,7 @@ interface AdmittedCalls {
   readonly computedAt: number
   isHeldByComputation(): boolean
   answer(call: PendingCall, answer: Answer): void
+  noteRefused(frame: CallFrame): void
 }
 
 export class Admission {
@@ -99,8 +100,10 @@ export class Admission {
     if (this.#pending.size < this.#pending.services.limits.mailboxLimit) return true
     // A read that a reader has begun stays, because a refusal tells the caller that the method has not run.
     const giving = this.#mailbox.giveWay(callerOf(frame), (call) => call.begun !== undefined)
-    if (giving !== undefined) this.#pending.answer(giving, this.ifUnchecked(this.#full(giving.frame)))
-    return giving !== undefined
+    if (giving === undefined) return false
+    this.#pending.noteRefused(giving.frame)
+    this.#pending.answer(giving, this.ifUnchecked(this.#full(giving.frame)))
+    return true
   }
 
   /** A send gets a temporary refusal, because it can wait until there is room. */

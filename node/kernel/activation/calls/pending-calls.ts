@@ -20,6 +20,7 @@ import { joinWrites } from '../../call/writes.ts'
 import type { Answer, CallFrame, Reply } from '../../messages/frames.ts'
 import { compareAges } from '../../messages/transaction-frames.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
+import { RefusedWrites } from '../answers/refused-writes.ts'
 import type { HostServices } from '../shared/services.ts'
 import { Admission, callerOf } from './admission.ts'
 import {
@@ -82,6 +83,8 @@ export class PendingCalls {
   readonly #mailbox = new Mailbox<MethodCall>()
   /** The queued calls of transactions, the oldest transaction first [wound-wait]. They wait apart from `#mailbox`. */
   #joining = NO_CALLS
+  /** Made at the first refusal. */
+  refused: RefusedWrites | undefined
   readonly #admission: Admission = new Admission(this, this.#mailbox)
   /** The call that left the mailbox last, until it is answered. */
   #turn: PendingCall | undefined
@@ -176,8 +179,15 @@ export class PendingCalls {
     // An admin call gets in although the calls of a broken actor have filled the mailbox.
     const refused = frame.system ? undefined : this.#admission.admit(frame)
     if (refused === undefined) return this.insert(frame, reply)
+    this.noteRefused(frame)
     reply(this.#admission.ifUnchecked(refused))
     return undefined
+  }
+
+  /** Call it for a call that is refused for lack of room [refusals-go-first]. */
+  noteRefused(frame: CallFrame): void {
+    this.refused ??= new RefusedWrites()
+    this.refused.add(frame)
   }
 
   /** Like {@link add}, for a call that is never refused for lack of room. */

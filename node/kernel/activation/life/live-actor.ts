@@ -33,6 +33,7 @@ import { AnsweredCalls } from '../answers/answered-calls.ts'
 import { EnteredCalls } from '../answers/entered-calls.ts'
 import { answerByKey } from '../answers/keyed-calls.ts'
 import { OutputGate } from '../answers/output-gate.ts'
+import { earlierRefusal } from '../answers/refused-writes.ts'
 import { answersRepeat } from '../answers/repeats.ts'
 import type { Branch } from '../branch/branch.ts'
 import { Transactions } from '../branch/transactions.ts'
@@ -726,7 +727,13 @@ export class LiveActor {
     if (call.source === 'alarm') return false
     const { frame } = call
     if (this.#execution.lacksRoomFor(call)) {
+      this.#pending.noteRefused(frame)
       this.#gate.answerConfirmed(tooManyAnswers(frame), reply)
+      return true
+    }
+    const refused = earlierRefusal(this.log, frame) // [refusals-go-first]
+    if (refused !== undefined && !(this.log.taskQueue.callCount > 0 && this.#entered.entryOf(frame))) {
+      this.#gate.answerConfirmed(refused, reply)
       return true
     }
     const mayUndo = this.log.taskQueue.callCount > 0 && (frame.ofStep || isSend(frame.id))

@@ -225,6 +225,8 @@ export class Endings {
 
   /** Answers without a record. Unlike an error, a refusal is not remembered, so a retry of the call may run. */
   refuse(call: MethodCall, refusal: Answer): void {
+    if (refusal.kind === 'error' && refusal.error.code === 'DISK_FULL')
+      this.#init.pending.noteRefused(call.frame)
     this.answer(call, refusal, this.#init.gate.whenConfirmed())
   }
 
@@ -236,7 +238,7 @@ export class Endings {
       const { answeredCalls } = this.#init
       answeredCalls.addUnrecorded(call.frame, base, answer)
       if (call.stage !== 'recorded' && !isRead(this.#init, call))
-        answeredCalls.noteUnrecordedWrite(call.frame, answer)
+        answeredCalls.noteUnrecordedWrite(call.frame)
     }
     this.answer(call, answer, gate, answer.kind === 'result' ? answer.result : undefined)
   }

@@ -290,3 +290,26 @@ describe('the window of a caller', () => {
     expect(await kinds(flood)).toEqual(['answered'])
   })
 })
+
+test('[refusals-go-first]: a write whose refusal was lost with its host does not run after a later one', async () => {
+  await start({ mailboxLimit: 1 })
+  await kinds([call('b', 'one', 'grind', 0)])
+  await mesh.add('d', [Mill])
+  const { peer, clock } = mesh.node('b')
+  const deaf = vi.spyOn(peer, 'service').mockImplementation(() => {})
+  const calls = [call('c', 'one', 'wait', 50)]
+  await mesh.await(sleep(clock, 20))
+  calls.push(call('b', 'one', 'grind', 0))
+  await mesh.await(sleep(clock, 100))
+  calls.push(call('b', 'one', 'grind', 0))
+  await mesh.await(sleep(clock, 100))
+  mesh.crash('a')
+  await mesh.await(sleep(clock, 20))
+  deaf.mockRestore()
+  expect(await mesh.await(Promise.all(calls))).toEqual([
+    'answered',
+    expect.stringMatching(/^OVERLOADED/),
+    'answered',
+  ])
+  expect(await mesh.await(mesh.node('b').runtime.call('Mill', 'one', 'count', []))).toBe(3)
+})

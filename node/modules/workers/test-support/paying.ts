@@ -39,6 +39,17 @@ export class Till extends Actor {
     return { refusal, price: receipt.price, next: await receipt.ticker.price() }
   }
 
+  /** The bank's first answer is lost, and the second attempt throws after its mail. */
+  async payAndMail(file: string): Promise<number> {
+    const price = await this.context.actor(Ticker, 'd').price()
+    await this.context.once('pay', () => {
+      if (note(file, `pay ${price} ${this.context.idempotencyKey}`) === 1) throw new Error('socket hang up')
+    })
+    await this.context.once('mail', () => note(file, 'mail'))
+    if (note(file, 'print') === 1) throw new Error('no paper')
+    return price
+  }
+
   async payWithKey(file: string): Promise<number> {
     const price = await this.context.actor(Ticker, 'b').price()
     if (note(file, this.context.idempotencyKey) > 1) return price
