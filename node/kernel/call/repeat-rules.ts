@@ -3,7 +3,8 @@
 //
 // `transfer` takes a lock, credits another account, and frees the lock in `finally`.
 //
-// - It throws, because the lock is taken. Nothing has changed, so a retry begins anew, with new calls.
+// - It throws, because the lock is taken. Nothing has changed, so a retry begins anew, with new calls. Only the answers up to
+//   a `once` would stay (trail-memory.ts).
 // - Its time ends after the credit. A retry with new calls would credit twice, so it follows the trail (trail.ts), and makes the
 //   same calls. Their answers stay true, because a run that will be repeated can undo nothing after its time limit.
 // - It throws after the credit, and `finally` frees the lock. New calls would credit twice, and the same calls would be told that

@@ -3,12 +3,14 @@
 import { inspect, isDeepStrictEqual } from 'node:util'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
+import type { TrailLine } from '../../../checkpoint/records/trails.ts'
 import { MeshError } from '../../api/errors.ts'
 import { differingDetails } from './request-details.ts'
+import { isKept } from './trail-memory.ts'
 
 /** The parts of a `Trail` that an error names. */
 interface FailedTrail {
-  readonly store: { readonly title: string }
+  readonly store: { readonly title: string; readonly lines: readonly TrailLine[] }
   readonly effects: string | undefined
 }
 
@@ -99,7 +101,7 @@ export function rerunDiffers(
 const ambiguous = (trail: FailedTrail, how: string, advice: string): MeshError =>
   new MeshError(
     'AMBIGUOUS_RERUN',
-    `${trail.store.title} was interrupted, and ${how}.${halfDone(trail)} ${advice}`,
+    `${trail.store.title} ${trail.store.lines.some(isKept) ? 'is retried after a throw' : 'was interrupted'}, and ${how}.${halfDone(trail)} ${advice}`,
   )
 
 const halfDone = ({ effects }: FailedTrail): string =>

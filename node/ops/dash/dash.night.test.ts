@@ -16,6 +16,7 @@ import { CHROMIUM } from '../../test-support/chromium.ts'
 /** For a browser on a busy machine. */
 const PATIENCE = { timeout: 60_000 }
 
+let stamps = 0
 const thought = Promise.withResolvers<void>()
 
 class Note extends Actor<{ text: string; edits: number }> {
@@ -34,6 +35,9 @@ class Note extends Actor<{ text: string; edits: number }> {
   async copy(): Promise<void> {
     await this.context.actor(Note, 'a').write(this.state.text)
     this.fail()
+  }
+  async stamp(): Promise<void> {
+    if ((await this.context.once('stamp', () => ++stamps)) === 1) this.fail()
   }
   publish(): void {
     this.workflows.start('publish', this._publish)
@@ -309,6 +313,16 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       await node.admin.deadLetters.drop(await letterIds())
     },
   )
+
+  test('a dead letter that goes on from a once can be retried anew', PATIENCE, async () => {
+    await node.actor(Note, 'a').send.stamp()
+    await open('Overview')
+    await page.getByRole('button', { name: 'Retry anew' }).click()
+    await see('runs again, up to once("stamp")')
+    await page.getByRole('button', { name: 'Yes' }).click()
+    await expect.poll(() => stamps).toBe(2)
+    expect(await node.admin.deadLetters.list()).toEqual([])
+  })
 
   test('actors come in pages, and are found by the beginning of their names', PATIENCE, async () => {
     await Promise.all(Array.from({ length: 60 }, (_, n) => node.actor(Note, `n${150 + n}`).write('')))

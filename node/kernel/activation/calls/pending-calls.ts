@@ -20,7 +20,6 @@ import { joinWrites } from '../../call/writes.ts'
 import type { Answer, CallFrame, Reply } from '../../messages/frames.ts'
 import { compareAges } from '../../messages/transaction-frames.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
-import { RefusedWrites } from '../answers/refused-writes.ts'
 import type { HostServices } from '../shared/services.ts'
 import { Admission, callerOf } from './admission.ts'
 import {
@@ -43,6 +42,7 @@ import {
 } from './call.ts'
 import { Mailbox } from './mailbox.ts'
 import type { OwnRun } from './own-runs.ts'
+import { RefusedWrites } from './refused-writes.ts'
 import type { CallSource } from './sources.ts'
 import { advance, isQueued, isRunning } from './stages.ts'
 
