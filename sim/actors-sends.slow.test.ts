@@ -4,8 +4,9 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { isQuarantined } from '../mesh/registry/poison-checks.ts'
+import { outboxFor } from '../node/kernel/call/target.ts'
 import type { CallFrame } from '../node/kernel/messages/frames.ts'
-import { MAX_UNDER_WAY_BYTES } from '../node/kernel/task-queue/limits.ts'
+import { MAX_SEND_BYTES, MAX_UNDER_WAY_BYTES } from '../node/kernel/task-queue/limits.ts'
 import { seededRandom } from '../testnet/random.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
@@ -86,6 +87,48 @@ test('[send-names-predecessor]: sends that are lost, late or repeated take effec
   await post(tokensUpTo(150))
   expect(await arrived()).toEqual(tokensUpTo(150))
   expect(at.failed).toEqual([])
+})
+
+/** Makes sends of the app to `b` without waiting in between, on a peer that does not host their outbox. */
+async function postUnawaited(
+  { at }: Awaited<ReturnType<typeof stage>>,
+  all: readonly (readonly unknown[])[],
+) {
+  const send = (peer: PeerId, args: readonly unknown[]): Promise<void> => {
+    const runtime = at.runtimes.get(peer)!
+    return runtime.client.send(runtime.target('Ledger', 'b'), 'take', args)
+  }
+  const first = at.ids[0]!
+  await at.mesh.await(send(first, ['first']))
+  const outbox = outboxFor(at.runtimes.get(first)!.target('Ledger', 'b')).key
+  const peer = at.ids.find((id) => at.runtimes.get(id)!.host.awake(outbox) === undefined)!
+  const outcomes = await at.mesh.await(Promise.allSettled(all.map((args) => send(peer, args))))
+  return outcomes.map(({ status }) => status)
+}
+
+const isPost = ({ frame }: SentFrame): boolean => frame.kind === 'call' && frame.method === 'post'
+
+test('[post-names-predecessor]: unawaited sends of the app are stored in order, although frames are lost', async () => {
+  const staged = await stage()
+  let posts = 0
+  staged.at.onFrame = (sent) => !isPost(sent) || ![5, 30, 70].includes(++posts)
+  const tokens = tokensUpTo(50)
+  const all = tokens.map((token) => [token])
+  expect(new Set(await postUnawaited(staged, all))).toEqual(new Set(['fulfilled']))
+  expect(await staged.arrived()).toEqual(['first', ...tokens])
+})
+
+test('[post-names-predecessor]: a send for which the outbox has no room costs the others no further frame', async () => {
+  const staged = await stage()
+  let smallPosts = 0
+  staged.at.onFrame = (sent) => {
+    if (isPost(sent) && (sent.frame as CallFrame).args.length < 1000) smallPosts++
+    return true
+  }
+  const all = [['s0'], ['large', new Uint8Array(MAX_SEND_BYTES + 1)], ['s1'], ['s2']]
+  expect(await postUnawaited(staged, all)).toEqual(['fulfilled', 'rejected', 'fulfilled', 'fulfilled'])
+  expect(await staged.arrived()).toEqual(['first', 's0', 's1', 's2'])
+  expect(smallPosts).toBeLessThanOrEqual(4)
 })
 
 test('[send-names-predecessor]: no send overtakes one that throws, until that has succeeded or is a dead letter', async () => {

@@ -54,11 +54,24 @@ class Clerk extends Actor {
   }
 }
 
+class Guest extends Actor {
+  async arrive(): Promise<void> {
+    await this.context.actor(Account, 'ada').send.set('granted')
+  }
+  async quit(): Promise<void> {
+    await this.arrive()
+    this.context.deleteSelf()
+  }
+  protected override async onDeactivate(): Promise<void> {
+    for (const name of ['ada', 'bob']) await this.context.actor(Account, name).send.set('revoked')
+  }
+}
+
 async function stage(options: TestMeshOptions = {}) {
   failures.clear()
   hiccupUntil = undefined
   const lines: string[] = []
-  const actors = { Account, Mailer, Clerk }
+  const actors = { Account, Mailer, Clerk, Guest }
   const mesh = await createTestMesh({ peers: 1, actors, log: (line) => lines.push(line), ...options })
   onTestFinished(() => mesh.close())
   return { mesh, lines, account: mesh.actor(Account, 'ada'), mailer: mesh.actor(Mailer, 'ada') }
@@ -225,6 +238,21 @@ test('[open-write-goes-first]: a send does not pass the unawaited write that its
   await mesh.advance('1 minute')
   expect(await account.values()).toEqual(['granted', 'revoked'])
 })
+
+test.each(['moves', 'is deleted', 'deletes itself'])(
+  '[hook-send-waits-behind-own]: an actor %s while its send waits for a retry',
+  async (way) => {
+    const { mesh, account } = await stage({ peers: way === 'moves' ? 3 : 1 })
+    const guest = mesh.actor(Guest, 'one')
+    failures.set('granted', 4)
+    await (way === 'deletes itself' ? guest.quit() : guest.arrive())
+    if (way === 'moves') await mesh.restart(mesh.hostOf(guest))
+    if (way === 'is deleted') void mesh.node.deleteActor(Guest, 'one').catch(() => {})
+    await mesh.advance('3 minutes')
+    expect((await account.values()).slice(0, 2)).toEqual(['granted', 'revoked'])
+    expect(await mesh.actor(Account, 'bob').values()).toContain('revoked')
+  },
+)
 
 test('a write that overtakes a send of its own method or transaction is logged once', async () => {
   const { mesh, lines } = await stage()

@@ -56,11 +56,16 @@ export class AnsweredCalls {
 
   /**
    * False for a send whose predecessor has not taken effect [send-names-predecessor], or whose sender has ended while the send
-   * waited [ended-caller-is-final].
+   * waited [ended-caller-is-final]. For a call of the app [post-names-predecessor], a predecessor that has thrown counts too:
+   * nobody retries it, and its error is recorded ahead of the call's change [earlier-answers-go-first].
    */
-  isInTurn({ id, after }: CallFrame): boolean {
+  isInTurn(frame: CallFrame): boolean {
+    const { id, after } = frame
     if (after === undefined) return true
-    return this.#log.calls.lookup({ ...id, n: after }).kind !== 'new' && !this.#isGone(id.caller)
+    if (this.#isGone(id.caller)) return false
+    const before = { ...id, n: after }
+    if (this.#log.calls.lookup(before).kind !== 'new') return true
+    return isBoot(id.caller) && rememberedAnswer(this.#log, { ...frame, id: before }) !== undefined
   }
 
   /** Gives a retry the first answer, once that may leave. False if the call is new. */

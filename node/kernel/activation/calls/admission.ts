@@ -96,7 +96,8 @@ export class Admission {
 
   #makeRoom(frame: CallFrame): boolean {
     // A send behind another send can wait at its sender, so it leaves half of the mailbox to calls, which would fail.
-    if (frame.after !== undefined) return this.#pending.size < this.#pending.services.limits.mailboxLimit / 2
+    if (frame.after !== undefined && isSend(frame.id))
+      return this.#pending.size < this.#pending.services.limits.mailboxLimit / 2
     if (this.#pending.size < this.#pending.services.limits.mailboxLimit) return true
     // A read that a reader has begun stays, because a refusal tells the caller that the method has not run.
     const giving = this.#mailbox.giveWay(callerOf(frame), (call) => call.begun !== undefined)

@@ -1,18 +1,24 @@
 // `onActivate` and `onDeactivate`, which run at the beginning and the end of an object. A hook runs like a method, on a
 // draft and without other calls beside it. But it has no caller, so nobody gets a result.
+//
+// - [hook-send-waits-behind-own] A send of `onDeactivate` joins the actor's own outbox if earlier sends to its target wait there.
+//   Those wake the actor again anyway. Any other goes through an outbox of the app, or no such actor would ever stay asleep.
 
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { kept } from '../../../../checkpoint/records/kept.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
 import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import type { ActorKey } from '../../../../mesh/ids.ts'
+import { LAWS_VERSION } from '../../../../mesh/versions.ts'
 import type { DeactivateReason } from '../../../api/actor.ts'
 import { within } from '../../../ports/timing.ts'
 import { ActorHookTimeout } from '../../call/call-errors.ts'
 import { Cancellation, unlessAborted } from '../../call/cancellation.ts'
 import { type CallScopeInit, ownScope, type RunOutput } from '../../call/scope.ts'
-import { type AppSend, outboxFor } from '../../call/target.ts'
+import { type AppSend, NO_ARGUMENTS, outboxFor } from '../../call/target.ts'
 import { ACTIVATE_MS, type MethodOutcome, versionOf } from '../../execute/executor.ts'
 import { plainError } from '../../messages/remote-error.ts'
+import type { TaskQueueDraft } from '../../task-queue/task-queue-draft.ts'
 import type { TaskQueueRunner } from '../../task-queue/task-queue-runner.ts'
 import { type OutputGate, release } from '../answers/output-gate.ts'
 import type { LiveActorInit } from '../calls/live-actor-init.ts'
@@ -49,7 +55,7 @@ interface HookChange {
   readonly patches: Bytes | undefined
   readonly taskQueue: readonly TaskQueueChange[]
   readonly outputs: readonly RunOutput[]
-  /** The sends of `onDeactivate`. */
+  /** The sends of `onDeactivate` for the outboxes of the app. */
   readonly sends: readonly AppSend[]
   /** When the hook's time is over, on the monotonic clock. */
   readonly deadline: number
@@ -73,17 +79,17 @@ export async function runHook(parts: HookParts, hook: Hook, control: HookControl
   if (change.sends.length > 0 && control.goesOn()) await postSends(parts, change)
 }
 
-/** The actor's own outbox would have to wake the actor again. So the sends of `onDeactivate` are stored like those of the app. */
+/** Stores sends of `onDeactivate` like those of the app. One call for each target keeps their order, whatever frame is lost. */
 async function postSends({ log, gate, services }: HookParts, { sends, deadline }: HookChange): Promise<void> {
   const { clock, taskQueue } = services
   await gate.confirmed(log.sequence) // [output-gate]
-  const post = async (send: AppSend): Promise<void> => {
-    const target = outboxFor(taskQueue.target(send.target, send.init))
+  const post = async (method: string, key: ActorKey, argument: unknown): Promise<void> => {
+    const target = outboxFor(taskQueue.target(key, NO_ARGUMENTS))
     const timeoutMs = deadline - clock.now()
     const call = {
       target,
-      method: 'post',
-      args: encode([send]),
+      method,
+      args: encode([argument]),
       chain: [],
       timeoutMs,
       retries: -1,
@@ -92,7 +98,11 @@ async function postSends({ log, gate, services }: HookParts, { sends, deadline }
     const { error } = await taskQueue.deliver(call, () => false)
     if (error !== undefined) throw error
   }
-  await Promise.all(sends.map(post))
+  await Promise.all(
+    taskQueue.workVersion() < LAWS_VERSION
+      ? sends.map((send) => post('post', send.target, send))
+      : [...Map.groupBy(sends, ({ target }) => target)].map(([key, own]) => post('postAll', key, own)),
+  )
 }
 
 function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue, outputs }: HookChange): void {
@@ -114,16 +124,23 @@ async function invokeHook(
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
   const deadline = services.clock.now() + limitMs
-  // The task queue has stopped before `onDeactivate`, so that hook can add no tasks, and its sends take another way.
+  // The task queue has stopped before `onDeactivate`, so that hook can only send.
   const draft = name === 'onActivate' ? taskQueue.draftOfStart() : undefined
   const waits = services.waits(entry.key)
   pending.hook = waits
   const cancellation = new Cancellation()
   const outputs: RunOutput[] = []
   const sends: AppSend[] = []
+  let behindOwn: TaskQueueDraft | undefined
+  let awaited: ReadonlySet<ActorKey> | undefined
   const outbox: CallScopeInit['outbox'] = {
-    send: ({ key: target, init }, method, args, version) =>
-      void sends.push({ target, init, method, args: kept(args), version }),
+    send(target, method, args, version) {
+      awaited ??= new Set(Array.from(log.taskQueue.sends(), (send) => send.target))
+      if (awaited.has(target.key)) {
+        behindOwn ??= taskQueue.draft(undefined)
+        behindOwn.send(target, method, args, version) // [hook-send-waits-behind-own]
+      } else sends.push({ target: target.key, init: target.init, method, args: kept(args), version })
+    },
   }
   let isLate = false
   const done = async (): Promise<MethodOutcome> =>
@@ -160,5 +177,11 @@ async function invokeHook(
     throw late
   }
   if ('error' in outcome) throw plainError(outcome.error)
-  return { patches: outcome.patches, taskQueue: draft?.changes ?? [], outputs, sends, deadline }
+  return {
+    patches: outcome.patches,
+    taskQueue: (draft ?? behindOwn)?.changes ?? [],
+    outputs,
+    sends,
+    deadline,
+  }
 }
