@@ -342,7 +342,8 @@ export interface MeshNode {
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void>
   /**
    * Deletes an actor with its state, once its running calls have ended. The next call makes a new actor. So does one that
-   * was waiting. Rejects like a call, and with NOT_FOUND if it does not exist. It waits for the actor's undelivered sends,
+   * was waiting, but no send from before the deletion. Open workflows leave dead letters.
+   * Rejects like a call, and with NOT_FOUND if it does not exist. It waits for the actor's undelivered sends,
    * and goes on after a timeout.
    */
   deleteActor(type: ActorClass | string, name: string, options?: DeleteOptions): Promise<void>

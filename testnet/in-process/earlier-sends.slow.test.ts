@@ -1,13 +1,14 @@
 // Sends are on their way to a user, and the user is deleted.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { Actor, type ActorOptions } from '../../node/index.ts'
+import { Actor, type ActorOptions, type MeshNode } from '../../node/index.ts'
 import { sweep } from '../../test/sweep.ts'
 import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
 import type { PeerNode } from './peer-node.ts'
 
 /** The notes that throw at present. */
 const failing = new Set<string>()
+const world = { node: undefined as MeshNode | undefined, afterwards: async (): Promise<void> => {} }
 const HOUR_MS = 3600_000
 
 class User extends Actor {
@@ -37,9 +38,15 @@ class Clinic extends Actor {
   async tell(name: string, ...texts: string[]) {
     for (const text of texts) await this.context.actor(User, name).send.note(text)
   }
+  async dismiss(name: string) {
+    await this.context.actor(User, name).send.note('early')
+    await world.node!.deleteActor(User, name)
+    await this.context.actor(User, name).send.note('later')
+    await world.afterwards()
+  }
 }
 
-const options = { actors: { User, Sleeper, Clinic }, log: () => {} }
+const options = { actors: { User, Sleeper, Clinic }, patienceMs: 50, log: () => {} }
 const STUB = { name: 'ada', method: 'note', code: 'ERASED', args: [] }
 
 async function stage(peers = 3) {
@@ -129,6 +136,21 @@ test('the sends of a transaction count in the order of its code', async () => {
   expect(await ada.notes()).toEqual(['later'])
 })
 
+test('[deleted-stays-deleted]: the sends of a method that deletes count in the order of its code, also in a rerun', async () => {
+  const { mesh, ada } = await stage(1)
+  await ada.note('first')
+  Object.assign(world, { node: mesh.peer(0), afterwards: () => new Promise(() => {}) })
+  await mesh.actor(Clinic, 'one').send.dismiss('ada')
+  await mesh.advance('5 seconds')
+  await mesh.crash(0)
+  world.afterwards = async () => {}
+  const restarted = mesh.restart(0)
+  world.node = { deleteActor: (...actor) => mesh.peer(0).deleteActor(...actor) } as MeshNode
+  await restarted
+  await mesh.advance('1 minute')
+  expect(await ada.notes()).toEqual(['later'])
+})
+
 test('a deletion does not overtake a send that the app has not awaited', async () => {
   const { mesh, node, ada } = await stage()
   await ada.note('first')
@@ -155,7 +177,7 @@ test('a later send to a kept name leaves only a stub', async () => {
 })
 
 sweep(['deleteActor', 'a transaction'])(
-  '[cut-off-parts-sends]: only the app knows the order, and the clocks differ: %s',
+  '[deletion-parts-sends]: only the app knows the order, and the clocks differ: %s',
   async (how) => {
     const { mesh } = await stage(5)
     const peers = mesh.peers.map((peer) => mesh.peer(peer) as PeerNode)

@@ -41,8 +41,8 @@ class Customer extends Actor<{ address: string }> {
   async _post(flow: Workflow, text: string) {
     await flow.step('post', () => this.refuse(text), { attempts: 1, limit: { name: text, perSecond: 1 } })
   }
-  async leave(text: string) {
-    await this.context.actor(Mailer, 'main').send.mail(text)
+  async leave(text: string, isQuoted?: boolean) {
+    await this.context.actor(Mailer, 'main').send[isQuoted === false ? 'post' : 'mail'](text)
     this.context.deleteSelf()
   }
   expire(text: string) {
@@ -53,6 +53,9 @@ class Customer extends Actor<{ address: string }> {
 class Mailer extends Actor {
   static readonly options: ActorOptions = { retry: { attempts: 2, delayMs: 10_000 } }
   open() {}
+  post(_text: string) {
+    throw new Error('the office is closed')
+  }
   mail(text: string) {
     throw new Error(`no mailbox at ${text}`)
   }
@@ -135,6 +138,18 @@ test.each(['at once', 'after a deployment'])(
   },
 )
 
+test('an erasure removes the results that the next actor of the name has inherited', async () => {
+  const { mesh, node, ada, move, isInLogs } = await stage()
+  await move()
+  await node.deleteActor(Customer, 'ada')
+  await mesh.deploy() // The next actor begins in a journal without records of the deleted one.
+  await ada.note('Elm Street')
+  expect(await move()).toBe(ADDRESS)
+  expect(await node.admin.actors.erase()).toMatchObject({ done: true })
+  expect(await isInLogs(ADDRESS)).toBe(false)
+  await expect(move()).rejects.toMatchObject({ code: 'CALL_EXPIRED' })
+})
+
 test('an erasure removes the name of a deleted key', async () => {
   const { node, isInLogs } = await stage()
   await node.kv.put(ADDRESS, 1)
@@ -190,7 +205,8 @@ sweep(['at once', 'a retry has failed', 'a crash', 'a next actor has a letter'])
   async (when) => {
     const { mesh, node, ada, isInLogs, nextErasure } = await stage()
     const { deadLetters } = node.admin
-    await ada.leave(ADDRESS)
+    // A target keeps its error for a retry until the dead letters call it again, as it does for any living caller.
+    await ada.leave(ADDRESS, when !== 'a retry has failed')
     await mesh.advance('1 minute')
     const letters = await deadLetters.list()
     expect(letters).toMatchObject([{ args: [ADDRESS] }]) // [sends-outlast-own-deletion]

@@ -44,7 +44,7 @@ async function isErased(
 ): Promise<boolean> {
   // The journal has records of an incarnation that was deleted [inspect-every-name].
   if (newest?.incarnation !== incarnation) return true
-  if (hasQuotes) return true // A trail of this actor may have an answer of a deleted one.
+  if (hasQuotes) return true // A trail or a table of this actor may have an answer of a deleted one.
   const hasOnlyNewest = newest.segment.journal === journal && newest.sequence === onlySnapshot
   if (!isTombstone(newest)) return erasesHistory(actor) && !hasOnlyNewest
   if (!hasOnlyNewest || newest.absence !== 'stopped') return true

@@ -251,6 +251,21 @@ describe('what is shown', () => {
     expect(slow.values[2]!.messages[1]).toBe(slow.values[1]!.messages[1])
   })
 
+  test('a slow link gets the last value before a deletion', async () => {
+    const { mesh, at, near, host, run } = await stage()
+    const slow = see(at(near).watch.count())
+    await run(100)
+    tap(mesh, near, () => [1000])
+    for (const text of ['second', 'third']) {
+      await mesh.await(at(host).post(text))
+      await run(50)
+    }
+    await mesh.await(mesh.node(host).runtime.delete('Room', 'x'))
+    await run(3000)
+    expect(slow.values).toEqual([1, 2, 3])
+    expect(slow.last?.error).toMatchObject({ code: 'ACTOR_DIED' })
+  })
+
   test('[first-value-is-fresh]: who comes later begins with what a read would give, and `fresh` waits for the same', async () => {
     const { mesh, at, room, host, run } = await stage()
     const watch = room.watch.count()

@@ -297,7 +297,14 @@ export class WatchedActor implements ActorObserver, Refreshable {
   /** Ends all streams if the actor is not served here any more. Returns whether it is. */
   check(): boolean {
     if (this.#init.actor.isServed()) return true
-    for (const stream of this.#all()) this.#end(stream, undefined)
+    for (const stream of this.#all()) {
+      // A deleted actor has no next host that could give a slow watcher the last value, so that value leaves without waiting.
+      if (stream.inFlight !== undefined) {
+        stream.inFlight = undefined
+        this.tell(stream)
+      }
+      if (this.#streams.get(stream.feed)?.has(stream)) this.#end(stream, undefined)
+    }
     this.#behind?.resolve()
     this.#passing?.resolve()
     return false

@@ -54,7 +54,7 @@ import { release } from '../answers/output-gate.ts'
 import { addCost, attemptIn, type HeldLock, type ResumableCall, takeOutputs } from '../calls/call.ts'
 import { awaitMove, isRunning } from '../calls/stages.ts'
 import { mayCreate } from '../log/absent.ts'
-import { cuttingOff } from '../log/earlier-sends.ts'
+import { storeDeletionStamp } from '../log/earlier-sends.ts'
 import type { Execution, MaybePending } from '../run/execution.ts'
 import { takeClaims } from '../run/guarded-changes.ts'
 import type { HookParts } from '../run/hooks.ts'
@@ -305,7 +305,8 @@ export class Branch {
       const scope = calls.begin(deadline)
       const earlier = frame.system ? undefined : services.coordinator.earlierRuns.writtenBefore(this.attempt)
       if (earlier !== undefined) await calls.awaitEarlier(earlier)
-      const cutOff = frame.system && frame.method === DELETE ? await services.cutOffs.draw() : undefined
+      const deletionStamp =
+        frame.system && frame.method === DELETE ? await services.deletionStamps.draw() : undefined
       if (this.#stage !== 'open') calls.fail(CONFLICT)
       if (calls.failure) return undefined
       const [stored, isRead] = [changes.taskQueue, this.#isRead(frame) && !alarm]
@@ -313,7 +314,7 @@ export class Branch {
       if (draft) this.#writerTasks = draft
       takeOutputs(call) // A failed attempt may have left some.
       const base = changes.version
-      const own = this.#withoutMethod(frame, calls, draft?.changes, cutOff)
+      const own = this.#withoutMethod(frame, calls, draft?.changes, deletionStamp)
       outcome = own ?? (await execution.runJoined(call, { calls, base, stored, draft, scope }))
       if (this.#stage !== 'open') calls.fail(CONFLICT) // A call of a lost run may return after the vote [vote-proves-lock].
       if (outcome && calls.uncatchable && !('error' in outcome)) throw calls.uncatchable.error
@@ -348,7 +349,7 @@ export class Branch {
     frame: CallFrame,
     calls: TransactionCalls,
     tasks: TaskQueueChange[] = [],
-    cutOff?: number,
+    deletionStamp?: number,
   ): MethodOutcome | undefined {
     const { entry, info, log } = this.parts
     const { exists, isDeleted } = this.changes
@@ -370,7 +371,7 @@ export class Branch {
     if (method === CREATE && exists)
       throw new MeshError('BAD_INPUT', `${entry.key} exists, so it can't be created`)
     if (method === DELETE)
-      tasks.push(...cuttingOff(log, cutOff), ['deleted', optionsOfAdminCall(frame).keepName])
+      tasks.push(...storeDeletionStamp(log, deletionStamp), ['deleted', optionsOfAdminCall(frame).keepName])
     return frame.system ? done(undefined) : undefined
   }
 

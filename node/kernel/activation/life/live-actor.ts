@@ -521,7 +521,7 @@ export class LiveActor {
     const { key, incarnation } = this.#init.entry
     if ((frame.incarnation ?? ownSenderOf(frame) ?? incarnation) !== incarnation)
       return refusal(recreated(key))
-    // While this actor ends, its own cut-off may not be durable yet, so the send waits for the tombstone.
+    // While this actor ends, its own deletion stamp may not be durable yet, so the send waits for the tombstone.
     const tooLate = ifSentToDeleted(this.#init.services.mesh, this.log, frame)
     if (tooLate !== undefined && !isEnding(this.log)) return refusal(tooLate)
     return this.#isOver ? MOVING : undefined // Until then, a call that may not begin is queued [mailbox-outlasts-drain].

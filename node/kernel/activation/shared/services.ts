@@ -26,7 +26,7 @@ import type { ActorEntry } from '../../type/actor-entry.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
 import type { PoisonChecks } from '../poison/poison-checks.ts'
 import type { Backlog } from './backlog.ts'
-import type { CutOffs } from './cut-offs.ts'
+import type { DeletionStamps } from './deletion-stamps.ts'
 import type { Drain } from './drain.ts'
 import type { Elsewhere } from './elsewhere.ts'
 import type { ChangeGuard } from './guards.ts'
@@ -76,7 +76,7 @@ export interface HostServices {
   /** The methods whose calls have had a checkpoint at this host (calls/rounds.ts). */
   readonly methodsWithRounds: Set<string>
   readonly reports: ShardReports
-  readonly cutOffs: CutOffs
+  readonly deletionStamps: DeletionStamps
   readonly poisonChecks: PoisonChecks
   readonly elsewhere: Elsewhere
   readonly observers: Observers

@@ -139,7 +139,7 @@ export class BackupFilter {
     keys?.forget(this.#wall)
     eraseAnswers({ calls, keys }, sequence)
     const tables = { calls: calls.toData(), keys: keys?.toData() }
-    const taskQueue = TaskQueue.after(read.taskQueue.cutOff).toData() // [deleted-stays-deleted]
+    const taskQueue = TaskQueue.after(read.taskQueue.deletionStamp).toData() // [deleted-stays-deleted]
     const isNeeded = calls.callers > 0 || (tables.keys ?? taskQueue) !== undefined
     if (isFreed(tags) && (!isNeeded || isExpired(tags!, this.#wall))) return []
 

@@ -463,6 +463,13 @@ class Profile extends Actor<{ text: string }> {
     await this.context.actor(Profile, 'other').send.refuse(text)
     this.workflows.start('post', this._post, text)
   }
+  expire(): void {
+    this.context.deleteSelf()
+  }
+  async leave(text: string): Promise<void> {
+    await this.context.actor(Profile, 'other').send.refuse(text)
+    this.context.deleteSelf()
+  }
   async _post(flow: Workflow, text: string): Promise<void> {
     await flow.step('post', () => this.refuse(text), { attempts: 1, limit: { name: text, perSecond: 1 } })
   }
@@ -490,15 +497,19 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
   await vi.waitFor(async () => expect(await node.hasActor(Profile, 'sent')).toBe(true), { interval: 5 })
   for (const name of ['keyed', 'again', 'stopped', 'large', 'sent'])
     await node.deleteActor(Profile, name, { keepName: name === 'stopped' })
+  await node.actor(Profile, 'own').expire()
+  await node
+    .actor(Profile, 'own')
+    .with({ mustExist: true })
+    .set('')
+    .catch(() => {}) // waits for the tombstone
   await node.actor(Profile, 'again').set('new')
   const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
   expect(await node.admin.backup(file)).toMatchObject({ actors: 1 })
   const content = await contentOf(file)
-  expect([secret, 'Profile/large', 'Profile/again'].map((each) => content.includes(each))).toEqual([
-    false,
-    false,
-    true,
-  ])
+  // The tombstone of `large` stays for its deletion stamp. That of `own` has nothing to keep.
+  const texts = [secret, 'Profile/own', 'Profile/large', 'Profile/again']
+  expect(texts.map((each) => content.includes(each))).toEqual([false, false, true, true])
   expect(files().length > 0).toBe(true)
   expect(await node.admin.actors.erase()).toMatchObject({ done: true })
   expect(files()).toEqual([])
@@ -510,6 +521,66 @@ test('[backup-omits-deleted], and so do all files after an erasure', async () =>
   expect(await restored.hasActor(Profile, 'large')).toBe(false)
   expect((await restored.admin.actors.state(Profile, 'again')).state).toEqual({ text: 'new' })
   expect(await restored.admin.deadLetters.list()).toMatchObject([{ args: ['stays'] }, { code: 'ERASED' }])
+})
+
+test('[letters-go-before-erasure]: an automatic erasure takes the failed send of a deleted actor out of all files', async () => {
+  const nodes = await mesh(3, { actors: { Profile }, settings: { eraseEveryMs: 8000 } })
+  const { admin } = nodes[0]!
+  const secret = randomBytes(20).toString('hex')
+  const hasSecret = (file: string): boolean =>
+    lstatSync(file, { throwIfNoEntry: false })?.isFile() === true && readFileSync(file).includes(secret)
+  const disks = () =>
+    nodes.filter(({ dataDir }) =>
+      readdirSync(dataDir, { recursive: true }).some((name) => hasSecret(join(dataDir, `${name}`))),
+    )
+  await nodes[0]!.actor(Profile, 'other').set('')
+  const { at } = await admin.actors.erase({ check: true })
+  await nodes[0]!.actor(Profile, 'ada').leave(secret)
+  await vi.waitFor(
+    async () => expect(await admin.deadLetters.list()).toMatchObject([{ args: [secret] }]),
+    5000,
+  )
+  await vi.waitFor(() => expect(disks()).toHaveLength(3), 2000)
+  await vi.waitFor(
+    async () => {
+      const outcome = await admin.actors.erase({ check: true, waitMs: 0 })
+      expect(outcome.at > at && outcome.done).toBe(true)
+    },
+    { timeout: 60_000, interval: 100 },
+  )
+  expect(disks()).toHaveLength(0)
+  expect(await admin.deadLetters.list()).toMatchObject([{ code: 'ERASED', args: [] }])
+}, 90_000)
+
+let isDown = false
+
+class Reader extends Actor {
+  static readonly options = { retry: { attempts: Infinity, delayMs: 3000 } }
+  note(): void {
+    if (isDown) throw new Error('down')
+  }
+}
+
+test('[deleted-stays-deleted]: a send in a backup does not bring its deleted target back', async () => {
+  const options = { actors: { Reader } }
+  const node = await start(options)
+  await node.actor(Reader, 'ada').note()
+  isDown = true
+  const failed = new Promise((resolve) => node.on('send:failed', resolve))
+  await node.actor(Reader, 'ada').send.note()
+  await failed
+  await node.deleteActor(Reader, 'ada')
+  const [file, dataDir] = [join(tempDir(), 'backup'), tempDir()]
+  await node.admin.backup(file)
+  isDown = false
+  await restoreMesh(file, dataDir)
+  const restored = await start({ ...options, dataDir })
+  await restored.admin.resume()
+  await vi.waitFor(
+    async () => expect(await restored.admin.deadLetters.list()).toMatchObject([{ code: 'ERASED' }]),
+    20_000,
+  )
+  expect(await restored.hasActor(Reader, 'ada')).toBe(false)
 })
 
 test('a state whose records span several journals is restored, alone and with its mesh', async () => {

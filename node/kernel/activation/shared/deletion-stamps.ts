@@ -1,9 +1,9 @@
-// A cut-off is the stamp that parts the sends from before a `deleteActor` from those after it (../../../driver/hybrid-clock.ts).
+// A deletion stamp parts the sends from before a `deleteActor` from those after it (../../../driver/hybrid-clock.ts).
 //
 // Say that the app sends to Ada on peer P, deletes her on Q, and sends to her again on R. Only the app knows that order, and the
-// three clocks differ. So Ada's owner exchanges stamps with all hosts, draws the cut-off, and exchanges stamps once more.
+// three clocks differ. So Ada's owner exchanges stamps with all hosts, draws the deletion stamp, and exchanges stamps once more.
 //
-// - [cut-off-parts-sends] A cut-off is at least the stamp of each send that was made before it was asked for, and below the stamp of
+// - [deletion-parts-sends] A deletion stamp is at least the stamp of each send that was made before it was asked for, and below the stamp of
 //   each send that is made after it was returned. Only a host that does not answer goes by its own clock.
 
 import { flag } from '../../../../checkpoint/shapes.ts'
@@ -20,7 +20,7 @@ export const STAMPS = requestToEachHost('stamps', flag, flag)
 /** How long an exchange waits for a host, so that a frozen one does not stop all deletions. */
 const ANSWER_MS = 1000
 
-export class CutOffs {
+export class DeletionStamps {
   readonly #mesh: MeshHandle
   /** Deletions that run at the same time share their exchanges. */
   readonly #exchanges: Batches<null, null>
@@ -33,7 +33,7 @@ export class CutOffs {
     this.#exchanges = new Batches(clock, askAll, 0)
   }
 
-  /** Draws a cut-off [cut-off-parts-sends]. Undefined before mesh version 3, when sends have no stamps. Never rejects. */
+  /** Draws a deletion stamp [deletion-parts-sends]. Undefined before mesh version 3, when sends have no stamps. Never rejects. */
   async draw(): Promise<number | undefined> {
     if ((this.#mesh.registry?.version ?? 0) < LAWS_VERSION) return undefined
     await this.#exchange()
