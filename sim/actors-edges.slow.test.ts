@@ -286,7 +286,7 @@ test('[own-sends-end-with-actor] the target of a last send does not create its s
   await mesh.clock.run(10_000)
   expect(await at.tokens(app, 'a')).toEqual(['next'])
   expect(await mesh.await(runtime.deadLetters.list())).toMatchObject([
-    { method: 'thank', attempts: 1, code: 'ERASED' },
+    { method: 'thank', attempts: 1, cause: expect.stringContaining('does not create it anew') },
   ])
 })
 

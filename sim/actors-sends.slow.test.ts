@@ -198,7 +198,7 @@ test('a send that ends its hosts is quarantined alone, and ends no more of them 
   expect([await arrived(), at.failed, ended]).toEqual([tokensUpTo(40), [], 3])
 })
 
-test('when the target is deleted, each send runs once and in its order, in that actor or the next', async () => {
+test('when the target is deleted, each send runs once and in its order, or leaves a stub', async () => {
   const { at, caller, runs, post } = await stage(
     () => new Promise((resolve) => at.mesh.clock.set(5, resolve)),
   )
@@ -208,7 +208,9 @@ test('when the target is deleted, each send runs once and in its order, in that 
   await at.mesh.await(runtime.delete('Ledger', 'b'))
   await at.mesh.clock.run(10_000)
   const letters = await at.mesh.await(runtime.deadLetters.list())
-  expect([runs, letters, await at.exists('b')]).toEqual([tokensUpTo(80), [], true])
+  expect([runs, await at.exists('b')]).toEqual([tokensUpTo(runs.length), false])
+  expect(runs.length).toBeLessThan(80)
+  expect(letters.map(({ code }) => code)).toEqual(Array(80 - runs.length).fill('ERASED'))
 })
 
 test.each([

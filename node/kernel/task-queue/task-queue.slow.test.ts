@@ -201,7 +201,7 @@ describe('sends', () => {
     await mesh.await(sender.send('x', 'to nobody'))
     await mesh.untilTrue(() => sends.length > 0)
     expect(sends).toEqual([expect.objectContaining({ name: 'x' })])
-    expect(sends[0]!.error).toMatchObject({ code: 'ACTOR_DIED' })
+    expect(sends[0]!.error).toMatchObject({ code: 'NOT_FOUND', wasDeleted: true })
     await mesh.await(mesh.node('a').runtime.create(Inbox, 'x'))
     await mesh.await(sender.send('x', 'new'))
     await sent()

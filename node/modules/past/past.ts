@@ -51,6 +51,7 @@ export class Past implements Module {
       target: (type, name) => kernel.appTarget(type, name),
       directory: kernel.directory,
       remove: ({ type, name }, keepName) => kernel.delete(type, name, { keepName }),
+      withdrawLetter: (name) => kernel.deadLetters.withdraw(name),
       openArchive: (at) => this.archiver.open(at),
       archiveKey: () => this.archiver.key(),
     })

@@ -25,7 +25,7 @@ import { encodePieces } from '../../../../checkpoint/records/pieces.ts'
 import { isKept, isTombstone } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
 import { inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
-import type { SendEntry } from '../../../../checkpoint/records/task-queue.ts'
+import type { SendEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
 import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
@@ -48,8 +48,10 @@ import type { Directory } from '../../../kernel/admin/directory.ts'
 import { replaceState } from '../../../kernel/admin/replace-state.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import type { Target } from '../../../kernel/call/target.ts'
+import { nameOfWorkflowStub } from '../../../kernel/task-queue/failed-work.ts'
 import { IMPORT, KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
 import { closedByRestore } from '../../connections/connection-table.ts'
+import { headIn } from '../../workflows/workflow-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import type { HistorySpan } from '../history/history-reader.ts'
@@ -96,6 +98,7 @@ export interface RestoringParts extends PastParts {
   readonly target: (type: string, name: string) => Target
   readonly directory: Directory
   readonly remove: (target: Target, keepName: boolean) => Promise<void>
+  readonly withdrawLetter: (name: string) => Promise<void>
   readonly openArchive: (at?: number) => Promise<ArchiveReader | undefined>
   /** The default key for backups and sources: `Archiver.key`. */
   readonly archiveKey: () => Cipher | undefined
@@ -530,10 +533,17 @@ class Restore {
       if (write.kind === 'createdSince') await parts.remove(target, write.keepName)
       else
         await replaceState(parts, target, write.sent.isRestore ? IMPORT : RESTORE, { ...write.sent, ...how })
+      if (write.kind !== 'createdSince' && !how.isTrial) await this.#withdrawStubs(write.sent.alarms ?? [])
       return undefined
     } catch (error) {
       return write.kind === 'createdSince' && hasCode(error, 'NOT_FOUND') ? undefined : error
     }
+  }
+
+  /** Withdraws the letters that a deletion has left for the workflows in `restored`, or somebody would finish those by hand. */
+  async #withdrawStubs(restored: readonly TaskQueueChange[]): Promise<void> {
+    for (const head of restored.flatMap((change) => headIn(change) ?? []))
+      await this.#init.parts.withdrawLetter(nameOfWorkflowStub((head.next ?? head).key))
   }
 
   /**
