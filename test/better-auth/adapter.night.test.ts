@@ -499,6 +499,30 @@ test('a method can call Better Auth, and a transaction of the mesh cannot', asyn
   expect(await internalAdapter.findUserById(id)).toMatchObject({ name: 'ada' })
 })
 
+test('[node-write-is-refused] a read or a transaction signs nobody up, but may renew a session', async () => {
+  class Desk extends Actor {
+    static readonly options = { methods: { look: { read: true }, book: { transaction: true } } }
+    look(): Promise<unknown> {
+      return work()
+    }
+    book(): Promise<unknown> {
+      return work()
+    }
+  }
+  let work = (): Promise<unknown> => signUp(auth, 'bob').catch(() => {})
+  const { mesh, auth, adapter } = await start(1, { Desk })
+  const { headers, token } = await signUp(auth, 'ada')
+  const desk = mesh.actor(Desk, 'a')
+  const places = [() => desk.look(), () => desk.book(), () => mesh.node.transaction((_) => work())]
+  for (const place of places) await expect(place()).rejects.toThrow('a write of Better Auth was refused')
+  expect(await census(mesh.node)).toEqual({ user: 1, account: 1, session: 1 })
+
+  const where = [{ field: 'token', value: token }]
+  await adapter.update({ model: 'session', where, update: { expiresAt: inDays(1) } })
+  work = async () => (await auth.api.getSession({ headers }))?.session.expiresAt
+  expect(Number(await desk.look())).toBeGreaterThan(Number(inDays(6)))
+})
+
 test('after a crash, a method that has written through Better Auth fails, and one that has only read goes on', async () => {
   let reached: PromiseWithResolvers<void> | undefined
   class Desk extends Actor {

@@ -440,3 +440,20 @@ test('a thread of release 0.4 can be read', async () => {
     pendingWrites: [['a', 'n', 7]],
   })
 })
+
+test('[node-write-is-refused] a transaction neither stores a checkpoint nor deletes a thread', async () => {
+  const { mesh, saver } = await start()
+  const config = { configurable: { thread_id: 'a' } }
+  const put = () => saver.put(config, emptyCheckpoint(), { source: 'input', step: -1, parents: {} }, {})
+  await put()
+  for (const write of [put, () => saver.deleteThread('a')])
+    await expect(
+      mesh.node.transaction((_) =>
+        write().then(
+          () => {},
+          () => {},
+        ),
+      ),
+    ).rejects.toThrow('a write of LangGraph was refused')
+  expect(await Array.fromAsync(saver.list(config))).toHaveLength(1)
+})
