@@ -113,7 +113,7 @@ test('an actor whose migration throws is repaired with a line of the old or the 
   }
   const { node, mesh } = await stage({ dataDir: first.dataDir, actors: { Account: Next } })
   await expect(node.actor(Next, 'ada').with({ timeoutMs: 500 }).get()).rejects.toThrow()
-  for await (const _ of node.changes(Next, { follow: false })); // marks both states as skipped
+  for await (const _ of node.changes(Next, { follow: false, allowPartial: true })); // marks both states as skipped
   const [ada, bob] = [(await mesh('export Account/ada')).out, (await mesh('export Account/bob')).out]
   expect(JSON.parse(ada)).toMatchObject({ name: 'ada', version: 0, state: { data: null } })
   const repair = (line: string) => mesh(`import --replace Account ${fileWith(line)}`)
