@@ -288,9 +288,9 @@ describe('[rerun-follows-trail]', () => {
     expect(await stock.log()).toEqual([0])
   })
 
-  test('a call with a key is known by its key', async () => {
+  test('a rerun that gives a call with a key other arguments fails', async () => {
     const { mesh, desk, stock } = await stage()
-    expect(await interrupted(mesh, () => desk.keyed())).toBe('done')
+    await expect(interrupted(mesh, () => desk.keyed())).rejects.toThrow('first run in its arguments')
     expect(await stock.log()).toEqual([0])
   })
 })
