@@ -4,6 +4,8 @@
 //
 // - [waiting-workflow-stays-dormant] Once this boot has run a workflow up to its waits, the workflow gets no new run until a wait
 //   ends or its head changes. The exception is a workflow in an `until`, whose condition has to see each state.
+// - [until-sees-each-call] After a call has changed the state, the next call waits until each waiting `until` has looked. Otherwise two
+//   calls that arrive together could set a value and overwrite it unseen. Changes by workflows hold no call, or a loop could starve them.
 
 import type { TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
 import { outside } from '../../api/running-call.ts'
@@ -19,6 +21,8 @@ import { type WorkflowEntry, workflowsIn } from './workflow-table.ts'
 
 /** How long an actor that restarts waits for its running steps. A move has its own limit (host/hand-overs.ts). */
 const LAST_STEPS_MS = 5000
+/** Calls wait at most this long for workflows that are being resumed, which may be quarantined [until-sees-each-call]. */
+const RESUME_PATIENCE_MS = 1000
 /** About the memory of one run (bench/waiting.ts). */
 const RUN_BYTES = 10_000
 
@@ -57,6 +61,11 @@ export class WorkflowRuns implements Companion {
   /** A test mesh is holding back the waits that are due. */
   #isHeld = false
   #isMoving = false
+  /** A call has changed the state before the runs were made. The calls that have woken an actor begin first. */
+  #hasEarlyChange = false
+  /** The timer of {@link RESUME_PATIENCE_MS}. Each object sets it at most once. */
+  #patience: { cancel(): void } | undefined
+  #isPatient = true
 
   constructor(parts: CompanionParts, stepSlots: StepSlots) {
     this.#stepSlots = stepSlots
@@ -68,6 +77,11 @@ export class WorkflowRuns implements Companion {
 
   get isBusy(): boolean {
     return this.#runs.values().some(({ isQuiet }) => !isQuiet)
+  }
+  /** [until-sees-each-call] */
+  get holdsCalls(): boolean {
+    if (this.#hasEarlyChange) return this.#isPatient
+    return this.#runs.values().some((run) => run.hasToLook && (this.#isPatient || !run.isStarting))
   }
   get hasHeld(): boolean {
     return this.#runs.values().some(({ isHeld }) => isHeld)
@@ -169,6 +183,15 @@ export class WorkflowRuns implements Companion {
       const { id, failure } = workflow.head
       if (failure === undefined && !this.#runs.has(id) && !this.#dormant.has(id)) this.#run(workflow, [])
     }
+    if (!this.#hasEarlyChange) return
+    this.#hasEarlyChange = false
+    for (const run of this.#runs.values()) run.stateChanged(true)
+    this.#releaseCalls()
+  }
+
+  /** Lets the calls go on that no run holds any more. They do so after any turn, so this takes an empty one. */
+  #releaseCalls(): void {
+    this.#parts.takeTurn(async () => {})
   }
 
   #wakeDormant(id: string): void {
@@ -195,7 +218,17 @@ export class WorkflowRuns implements Companion {
   }
 
   stateChanged(): void {
-    for (const run of this.#runs.values()) run.stateChanged()
+    const runs = [...this.#runs.values()]
+    const isByCall = !runs.some(({ isInTurn }) => isInTurn)
+    for (const run of runs) run.stateChanged(isByCall)
+    const { cameWithObject, taskQueue, services } = this.#parts
+    this.#hasEarlyChange ||= cameWithObject && !taskQueue.hasStarted && this.awaitsChange
+    if (!this.#hasEarlyChange && !runs.some((run) => run.hasToLook && run.isStarting)) return
+    const giveUp = (): void => {
+      this.#isPatient = false
+      this.#releaseCalls()
+    }
+    this.#patience ??= outside(() => services.clock.setTimer(RESUME_PATIENCE_MS, giveUp))
   }
 
   ring(): void {
@@ -226,5 +259,7 @@ export class WorkflowRuns implements Companion {
     for (const { slots } of this.#dormant.values()) for (const slot of slots) slot.free()
     this.#dormant.clear()
     this.#updates.stop()
+    this.#patience?.cancel()
+    this.#isPatient = false
   }
 }

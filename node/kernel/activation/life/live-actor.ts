@@ -658,7 +658,12 @@ export class LiveActor {
 
   get #hasCalls(): boolean {
     const hasAny = this.#pending.queued > 0 && this.#isServing && !isEnding(this.log)
+    if (hasAny && this.companions.length > 0 && this.#isHeldByCompanion) return false
     return hasAny && (!this.#holdsSome || this.#firstUnheld !== undefined)
+  }
+
+  get #isHeldByCompanion(): boolean {
+    return this.companions.some(({ holdsCalls }) => holdsCalls) && !this.#resumesNext
   }
 
   get #holdsSome(): boolean {

@@ -71,6 +71,8 @@ export interface Companion extends TaskCompanion {
   readonly awaitsChange?: boolean
   /** True keeps the actor awake, however long it has been idle, unless memory is short. */
   readonly needsObject?: boolean
+  /** True keeps queued calls waiting, until a turn of the companion has ended. So it must soon take one. */
+  readonly holdsCalls?: boolean
   /** Commits what the next turn has to see. Undefined if there is nothing. A rejection counts like that of a turn. */
   beforeTurn?(): Promise<void> | undefined
   /** A record has changed what a read can see. */
