@@ -176,7 +176,7 @@ test('a later send to a kept name leaves only a stub', async () => {
   expect(await node.admin.deadLetters.list()).toMatchObject([STUB])
 })
 
-sweep(['deleteActor', 'a transaction'])(
+sweep(['a transaction', 'deleteActor'])(
   '[deletion-parts-sends]: only the app knows the order, and the clocks differ: %s',
   async (how) => {
     const { mesh } = await stage(5)
@@ -189,10 +189,12 @@ sweep(['deleteActor', 'a transaction'])(
       const [first, second, third] = [0, 1, 2].map((offset) => peers[(n + offset) % 5]!)
       await mesh.actor(User, name).note('first')
       failing.add('early')
-      aheadMs[n % 5] = Math.max(...aheadMs) + 3000
-      const sent = first!.actor(User, name).send.note('early')
-      aheadMs[mesh.peers.indexOf(mesh.hostOf(mesh.actor(User, name)))] = Math.max(...aheadMs) + (n % 2) * 3000
-      await sent
+      // The second send waits behind the first one's retry, so no frame brings its stamp to the owner.
+      await first!.actor(User, name).send.note('early')
+      await mesh.advance(100)
+      const fastest = n % 2 === 0 ? first! : mesh.peer(mesh.hostOf(mesh.actor(User, name)))
+      aheadMs[peers.indexOf(fastest as PeerNode)] = Math.max(...aheadMs) + 3000
+      await first!.actor(User, name).send.note('early')
       if (how === 'deleteActor') await second!.deleteActor(User, name)
       else await second!.transaction((tx) => tx.deleteActor(User, name))
       failing.clear()
