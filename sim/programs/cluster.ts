@@ -23,6 +23,7 @@ import { classesOf } from './actors.ts'
 import { type Library, PRESENT } from './library.ts'
 import type { Program } from './program.ts'
 import { MESSAGE_MS, Time } from './time.ts'
+import { stage } from './world.ts'
 
 /** Sorts after the IDs of the hosts, so it is the last peer that tries to become the head. */
 export const CLIENT = peerId('the-client')
@@ -221,7 +222,11 @@ export class Cluster {
     const clock = this.time.clockOfProcess(START_AT)
     // The peers share one clock, which is never wrong. A driver would distrust each of its leaps for a while.
     driver.settledWall = () => clock.wall()
-    const warn = (fields: object, text: string): void => log(`${id}: ${text} ${JSON.stringify(fields)}`)
+    const warn = (fields: object, text: string): void => {
+      const { type, name, willRetry } = fields as { type?: string; name?: string; willRetry?: boolean }
+      if (willRetry === false) stage.world.letteredAt.getOrInsert(`${type}/${name}`, stage.world.tick())
+      log(`${id}: ${text} ${JSON.stringify(fields)}`)
+    }
     const events = new NodeEventSource(id, (other) => peerRef(driver, other), warn)
     const threads = new SimWorkers(types, this.time.clockOfThreads(clock), seededRandom(program.seed))
     const runtime = new Runtime({

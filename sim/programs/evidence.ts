@@ -77,6 +77,17 @@ export class Evidence {
     return (isErased || isHalfDone) && this.outcome.letters.some(fits)
   }
 
+  /** Whether the operation's actor has had a dead letter, which an operator's deletion has then removed. */
+  mayHaveLostLetter({ actor }: Op): boolean {
+    const { world, faults } = this.outcome
+    const letteredAt = world.letteredAt.get(actor!) ?? Number.POSITIVE_INFINITY
+    const later = faults.deletions.filter(
+      (deletion) => deletion.actor === actor && letteredAt < deletion.doneAt,
+    )
+    // The letter that a deletion makes itself has to outlast that deletion.
+    return later.length > 1 || later.some(({ askedAt }) => letteredAt < askedAt)
+  }
+
   /** The actor that makes the request. Undefined for the app. */
   senderOf(op: Op): string | undefined {
     return this.pathOf(op).slice(1).find(hasOwnRun)?.actor

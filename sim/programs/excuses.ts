@@ -20,7 +20,8 @@ export const STATED = {
   'open call through the node': 'can be lost or repeated, because no call stands for it',
   'answer before a once': 'It gets the same answers up to there',
   'work of the last release': 'ends under the rules with which it began',
-  'dropped alarm': 'drops its alarms',
+  'own work of a deleted actor': 'its alarms, and its sends to itself',
+  'deleted letter': 'earlier dead letters for the actor',
   deadlock: 'REENTRANT_CALL',
 } as const
 

@@ -75,6 +75,8 @@ export class World {
   readonly beganAt = new Map<string, number[]>()
   /** By operation, the tick at which a run has first made its last note. A checkpoint's is under `<id> <part>`. */
   readonly notedAt = new Map<string, number>()
+  /** By actor, the tick at which a peer has first logged that work for it becomes a dead letter. */
+  readonly letteredAt = new Map<string, number>()
   /** By a read that turns true, how many more runs have seen it false than the one that has asked first. */
   readonly staleAnswers = new Map<string, number>()
   /** The methods and steps of which a run has thrown something else than the missing answer of a call. A retry may make new calls. */
