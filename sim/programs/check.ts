@@ -2,8 +2,8 @@
 
 import { setImmediate } from 'node:timers/promises'
 import { Evidence } from './evidence.ts'
-import { type Excuses, type Verdict, verdictOf } from './excuses.ts'
-import { type Finding, judgeNotes } from './oracle.ts'
+import { type Excuses, type Finding, type Verdict, verdictOf } from './excuses.ts'
+import { judgeNotes } from './oracle.ts'
 import { type Outcome, play } from './play.ts'
 import type { Program } from './program.ts'
 import { judgeRepeats } from './repeats.ts'

@@ -1,8 +1,6 @@
 // All that the oracle lets pass. A judge has no other way to look away than `Excuses.allow`, so each use is counted.
 // A fault of the product never gets an excuse: it is mended, or becomes a stated limit.
 
-import type { Finding } from './oracle.ts'
-
 /** What the manual states. Each has its words, and a test finds them there. */
 export const STATED = {
   relaxed: 'Relaxed durability can lose the last answered calls',
@@ -56,6 +54,13 @@ export class Excuses {
     if (applies) this.asked.add(excuse)
     return applies === true && !this.#withheld.has(excuse)
   }
+}
+
+export interface Finding {
+  /** The same words for all findings of one kind. */
+  readonly kind: string
+  /** The operation, or other details. */
+  readonly about: string
 }
 
 export interface Verdict {

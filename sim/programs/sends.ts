@@ -1,8 +1,7 @@
 // Judges when sends have taken effect: in the order of their sender, and not after a deletion that came later.
 
 import type { Evidence } from './evidence.ts'
-import type { Excuses } from './excuses.ts'
-import type { Finding } from './oracle.ts'
+import type { Excuses, Finding } from './excuses.ts'
 import { everyOp, type Op } from './program.ts'
 
 /** A send that counts. The times are in the world's ticks. */
