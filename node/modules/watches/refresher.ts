@@ -27,7 +27,7 @@ const SLOW_FACTOR = 50
 /** The share of the host's time [refresh-has-a-budget]. */
 const SHARE = 0.05
 /** The estimated cost of a refresh beside the method's own time: its pass, and for an absent actor the start of a stand-in. */
-const OVERHEAD_MS = { awake: 0.1, absent: 0.5 }
+const OVERHEAD_MS = { awake: 0.16, absent: 0.5 }
 /** The next actor wakes after this time, even if the last one still waits for memory or for a worker. */
 const WAKE_PATIENCE_MS = 10_000
 
