@@ -51,6 +51,8 @@ export interface ActorMeshOptions {
   readonly aheadMs?: (id: PeerId) => number
   readonly archive?: ArchiveInit
   readonly describe?: SimOptions['describe']
+  /** The mesh stays at the oldest mesh version, as before its finalization. */
+  readonly isUnfinalized?: boolean
 }
 
 const JOURNAL_REQUESTS: ReadonlySet<object> = new Set([
@@ -105,6 +107,7 @@ export class ActorMesh {
         }),
       peers,
     )
+    if (options.isUnfinalized) made.mesh.isOlder = () => true
     for (const [index, id] of made.ids.entries()) await made.mesh.start(id, index === 0)
     await made.mesh.until('everybody is admitted', () => made.live.every(({ driver }) => driver.admitted))
     await made.mesh.clock.run(6000)

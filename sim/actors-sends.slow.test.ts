@@ -18,7 +18,10 @@ const deliveryIn = ({ frame }: SentFrame): CallFrame | undefined =>
   frame.kind === 'call' && frame.id.caller.startsWith('actor:') && frame.id.path === '' ? frame : undefined
 
 /** `a` sends to `b` on another peer. `onRun` is called in the target's method, which waits for it. */
-async function stage(onRun: (token: string, peer: PeerId) => Promise<void> | void = () => {}) {
+async function stage(
+  onRun: (token: string, peer: PeerId) => Promise<void> | void = () => {},
+  isUnfinalized = false,
+) {
   const runs: string[] = []
   class Ledger extends PlainLedger {
     static override readonly options = {
@@ -39,7 +42,7 @@ async function stage(onRun: (token: string, peer: PeerId) => Promise<void> | voi
       runs.push(`peek at ${this.state.tokens.at(-1)}`)
     }
   }
-  const at = await meshOf(5, { types: { Ledger, WideLedger } })
+  const at = await meshOf(5, { types: { Ledger, WideLedger }, isUnfinalized })
   const [caller, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a')
   await at.place('b', two, 'b')
@@ -129,6 +132,17 @@ test('[post-names-predecessor]: a send for which the outbox has no room costs th
   expect(await postUnawaited(staged, all)).toEqual(['fulfilled', 'rejected', 'fulfilled', 'fulfilled'])
   expect(await staged.arrived()).toEqual(['first', 's0', 's1', 's2'])
   expect(smallPosts).toBeLessThanOrEqual(4)
+})
+
+test('[work-keeps-its-version]: at mesh version 2, later sends of the app pass one that has thrown', async () => {
+  let hasThrown = false
+  const staged = await stage((token) => {
+    if (token !== 's0' || hasThrown) return
+    hasThrown = true
+    throw new Error('no')
+  }, true)
+  await postUnawaited(staged, [['s0'], ['s1']])
+  expect(await staged.arrived()).toEqual(['first', 's1', 's0'])
 })
 
 test('[send-names-predecessor]: no send overtakes one that throws, until that has succeeded or is a dead letter', async () => {
