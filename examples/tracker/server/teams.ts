@@ -141,6 +141,7 @@ export class Team extends Actor<TeamState> {
     this.#requireOwner(user)
     for (const member of await this.#members()) await this.#member(member.user).remove()
     this.state = { name: '', owner: '', quota: 0, lastNumber: 0 }
+    this.workflows.cancel('report')
     this.workflows.start('erase', this._erase)
   }
 
@@ -258,7 +259,9 @@ export class Ticket extends Actor<TicketState> {
     this.erase()
   }
 
+  /** Gives up the ticket's undelivered webhooks, or each would leave a dead letter. */
   erase() {
+    for (const { id } of this.workflows.list()) this.workflows.cancel(id)
     this.context.deleteSelf()
   }
 
