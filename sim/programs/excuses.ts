@@ -5,7 +5,6 @@
 export const STATED = {
   relaxed: 'Relaxed durability can lose the last answered calls',
   'only the caller is told': 'If a half-done call fails, only its caller is told',
-  'first arguments': 'A nested call with its own key keeps its first arguments',
   'other arguments': 'so it outlasts a retry, unless those arguments change',
   'key of app and method': 'between a keyed call of the app and one of a method',
   'node after a throw': 'A retry repeats what a branch does through the node after its method has thrown',
