@@ -54,6 +54,32 @@ test('find shows columns, pages, ranges and counts', async () => {
   expect((await mesh('actors find Ticket mine {"$date":"soon"}')).code).toBe(2)
 })
 
+test('find needs --allow-partial while an actor fails its migration', async () => {
+  class Picky extends Ticket {
+    static readonly version = 1
+    static migrate(state: Ticket['state']): Ticket['state'] {
+      if (state.assignee === null) throw new Error('nobody has it')
+      return state
+    }
+  }
+  const { node: before, setup, mesh } = await stage()
+  await before.index(Ticket, 'mine').count()
+  await before[CLOSE]()
+  const logger = { debug() {}, info() {}, warn() {}, error() {}, fatal() {} }
+  const dataDir = setup.env.MESH_DATA_DIR
+  const node = await createNode({ dataDir, actors: { Ticket: Picky, Other }, control: true, logger })
+  onTestFinished(() => node[CLOSE]())
+  await node.admin.actors.migrate('Ticket')
+  const page = await mesh('actors find Ticket mine --allow-partial --json')
+  expect([page.code, JSON.parse(page.out)]).toMatchObject([0, { rows: { length: 3 }, incomplete: true }])
+  expect(await mesh('actors find Ticket mine --allow-partial --count')).toMatchObject({ code: 0, out: '3\n' })
+  expect(await mesh('actors find Ticket mine')).toMatchObject({
+    code: 10,
+    out: '',
+    err: expect.stringContaining('--allow-partial'),
+  })
+})
+
 test('find shows the progress of an index that is not ready, and no rows', async () => {
   const node = await fakeNode()
   const status = vi.fn(async () => ({ ready: false, progress: 0.4, rows: 7, why: 'it has read 40 %' }))

@@ -165,7 +165,7 @@ export interface IndexPage<Key = IndexKey, Value = unknown> {
   readonly next: string | undefined
   /**
    * Only with `allowPartial`, or in a watch. Some actor's migration or index function fails, so its rows may be missing or old. Or
-   * rows of this page share a unique value. `status()` names the actors.
+   * rows of this page share a unique value. `status()` names the actors. Or a migration that changes the rows is under way.
    */
   readonly incomplete?: true
 }

@@ -50,7 +50,12 @@ export interface QueryParts extends PeerParts, Pick<CallServices, 'closed' | 'ch
   /** The transactions that the current boot remembers. */
   readonly commits: () => RecentCommits
   /** For live queries: a selection of an index, and a stored state. `info`: the class that the reader has named, if any. */
-  readonly indexInput: (type: string, index: string, selection: Selection, needsWhole: boolean) => InputSource
+  readonly indexInput: (
+    type: string,
+    index: string,
+    selection: Selection,
+    tolerance: Tolerance,
+  ) => InputSource
   readonly stateInput: (actor: ActorKey, info: TypeInfo | undefined) => InputSource
   readonly requests: BootRequests
   readonly readers: Readers
@@ -89,3 +94,6 @@ export class Readers {
     return work.finally(() => this.behind++)
   }
 }
+
+/** Which `incomplete` results a reader of an index takes: none, those due to failed actors and duplicates, or all. */
+export type Tolerance = 'none' | 'failures' | 'all'

@@ -29,7 +29,7 @@ import { JournalTails } from './feed/journal-tails.ts'
 import { NameLists } from './feed/shard-names.ts'
 import { Migrator } from './migration/migrator.ts'
 import { Trials } from './migration/trials.ts'
-import { type QueryParts, Readers } from './parts.ts'
+import { type QueryParts, Readers, type Tolerance } from './parts.ts'
 import type { Selection } from './query-requests.ts'
 import { IndexClient } from './reads/index-client.ts'
 import { type InvokeIndex, makeIndexRef, queriedIndex, queriedType } from './reads/index-ref.ts'
@@ -143,16 +143,15 @@ export class Queries implements Module {
     type: string,
     index: string,
     selection: Selection,
-    needsWhole: boolean,
+    tolerance: Tolerance,
     cut?: number,
   ): InputSource {
     return {
-      key: JSON.stringify({ type, index, selection, needsWhole, cut }),
+      key: JSON.stringify({ type, index, selection, tolerance, cut }),
       title: `${type}.indexes.${index}`,
       cut,
-      at: (stamp) => this.#indexInput(type, index, selection, needsWhole, stamp),
-      follow: (listener, relay) =>
-        this.index(type, index).follow(selection, listener, relay, cut, needsWhole),
+      at: (stamp) => this.#indexInput(type, index, selection, tolerance, stamp),
+      follow: (listener, relay) => this.index(type, index).follow(selection, listener, relay, cut, tolerance),
       valueOf: (value) => ({ value }),
     }
   }

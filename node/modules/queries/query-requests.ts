@@ -303,6 +303,7 @@ export type NamesByKey = readonly (readonly [key: string, names: readonly string
 /** The encoded entries of an actor, with the definition of the index that has made them. */
 export type KeptRows = readonly [definition: string, entries: Uint8Array]
 
+/** A result that comes with a `why` is `incomplete` because a migration changes the rows (replica/old-rows.ts). */
 export interface QueryAnswer extends IndexStatus {
   /** For `kept`: the entries of each actor, or null. The list ends early if they are large. */
   readonly kept?: readonly (KeptRows | null)[]

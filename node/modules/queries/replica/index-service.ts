@@ -8,6 +8,7 @@
 //   its unfit state has no rows, or has changed since they were made. Other actors take no values until that actor is repaired.
 // - [incomplete-is-said] While any actor has failed, its rows may belong anywhere. So each page says `incomplete`, a plain count
 //   is refused, and a transaction can rely on no range. Neither can a transaction while rows are from another definition.
+//   The same holds while a migration changes the rows (old-rows.ts), and the answer's `why` then says so.
 // - [reordered-cursor-is-refused] A page continues only from one with the same order of rows. A release changes the keys of
 //   each replica at another time, so a cursor names that order.
 // - [duplicates-are-shown] Actors that share a key of a unique index are named in its status and in the log, and a page that
@@ -19,11 +20,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
-import type { Able } from '../../../../mesh/capabilities.ts'
+import { type Able, capabilityAt } from '../../../../mesh/capabilities.ts'
 import { type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { failsBroadly, shardsOfType } from '../../../../mesh/registry/migrations.ts'
-import type { IndexStatus } from '../../../api/indexes.ts'
+import type { IndexRow, IndexStatus } from '../../../api/indexes.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../../ports/timing.ts'
 import { ByteSemaphore } from '../../../scheduling/byte-semaphore.ts'
@@ -59,6 +60,7 @@ import {
   UNKNOWN,
 } from './index-table.ts'
 import { Indexer, type IndexerQuery, type IndexReplica } from './indexer.ts'
+import { OldRows } from './old-rows.ts'
 import { RangeWaiters } from './range-waiters.ts'
 import { rowsAtOnce } from './selected-rows.ts'
 import { ShownStates } from './shown-states.ts'
@@ -131,6 +133,9 @@ const hasOtherVersion = (actors: number): string =>
 
 const whyInDoubt = ({ failure }: IndexReplica, actors: number): string =>
   `any value may belong to ${actors === 1 ? 'an actor' : `one of ${actors} actors`} whose rows cannot be made. The status of the index lists them: deploy a class that can read their states, or repair or delete them${failure ? `. The first is ${JSON.stringify(failure[0])}: ${failure[1]}` : ''}`
+
+const whyOtherMeaning = (type: string): string =>
+  `a migration of ${type} changes its rows, so some are not in the version of this peer's class. Try again when all peers have the new class, and "mesh actors migrate ${type}" has ended. allowPartial gives the rows anyway`
 
 /** Empty if a transaction may rely on the rows [incomplete-is-said]. */
 function whyKeysAreUncertain(replica: IndexReplica, definition: string): string {
@@ -255,6 +260,8 @@ export class IndexService {
       if (!isChosen && this.#replicas.has(type.name)) this.#spare.ask()
     }
     for (const indexer of new Set(this.#all.map((each) => each.indexer!))) indexer.registryChanged()
+    for (const { oldRows, waiters } of this.#all)
+      if (oldRows?.areChanging && oldRows.pendingVersion === undefined) waiters.wakeAll()
   }
 
   /** Resolves when the files have no rows of actors that were deleted before. */
@@ -463,24 +470,37 @@ export class IndexService {
     const whyUncertain = (): string =>
       definition === undefined ? whyNoCount(replica, selection) : whyKeysAreUncertain(replica, definition)
     const indexer = replica.indexer!
+    const { type } = indexer
+    replica.oldRows ??= new OldRows(this.#parts, this.#table!, type, replica)
+    const { oldRows } = replica
     for (let before: StoredPage | number | undefined, tries = 0; ; tries++) {
       if (!indexer.isServing) return this.#notServing(replica)
-      if (!isFresh || tries > 0 || indexer.problem !== '')
+      const version = oldRows.pendingVersion
+      const wereChanging = oldRows.areChanging
+      if (!isFresh || tries > 0 || indexer.problem !== '' || wereChanging)
         await indexer
           .catchUp({ flush, asksAllWriters: transaction !== undefined })
           .catch((error) => Promise.reject(new Error(`cannot catch up: ${reasonOf(error)}`))) // [query-catches-up]
+      if (version !== undefined) await oldRows.search()
+      else if (wereChanging) oldRows.migrationEnded()
+      const wasMisleading = oldRows.mislead(this.#classVersionAt(from, type.name))
       const [wasWhole, wasUncertain, hadFailed] = [isWhole(stored), whyUncertain(), failedIn(stored)]
       const { orders: earlier, held } = stored
       const bytes = Math.min(stored.rows, rowsAtOnce(selection)) * (stored.largestRow ?? 0)
-      const { found, following, costMs, committed } = await this.#reads.run(bytes, () => {
+      const { found, following, costMs, committed, older } = await this.#reads.run(bytes, () => {
         if (selection.kind !== 'page' || maySend(this.#parts, from, bytes))
-          return indexer.select(replica, asked)
+          return indexer.select(replica, { ...asked, version })
         throw new Error('is sending too many large pages. Read fewer at a time')
       })
       const orders = earlier.filter((order) => stored.orders.includes(order))
+      const hasOldRow =
+        !wasMisleading && !!older?.size && !(await oldRows.keep((found as StoredPage<IndexRow>).rows, older))
+      // The actor may just have changed, or have been converted. The next try has its rows, or finds out why they differ.
+      if (hasOldRow && tries < 3) continue
+      const whyOld = wasMisleading || hasOldRow || oldRows.areChanging ? whyOtherMeaning(type.name) : ''
       const status = await this.#statusOf(replica)
       if (!status.ready) return status
-      const why = wasUncertain || whyUncertain()
+      const why = wasUncertain || whyUncertain() || (transaction || selection.kind === 'count' ? whyOld : '')
       if (why !== '') return { ...status, ready: false, why }
       // Refuse a cursor from a page that was read in another order of rows [reordered-cursor-is-refused].
       if (selection.orders?.some((order) => orders.includes(order)) === false)
@@ -493,16 +513,22 @@ export class IndexService {
       // A unique value that changed hands during the pass may show twice, with its old holder's stale row. Read again.
       const isDoubled = info.isUnique && hasDoubles(found)
       const isTorn = isDoubled && !isDeepStrictEqual(found, before) && tries < 3
-      const isIncomplete = isDoubled || hadFailed + failedIn(stored) > 0 // [incomplete-is-said]
+      const isIncomplete = isDoubled || whyOld !== '' || hadFailed + failedIn(stored) > 0 // [incomplete-is-said]
       const result = isIncomplete && typeof found === 'object' ? { ...found, incomplete: true } : found
       if (wasWhole && !isTorn) {
-        const answer = { ...status, ...resultOf(result, costMs), orders, following, committed }
+        const answer = { ...status, why: whyOld, ...resultOf(result, costMs), orders, following, committed }
         if (isIncomplete || transaction?.own.length || !needsTypeCheck(selection, found)) return answer
         const otherKeyType = await otherKeyTypeIn(selection, (probe) => this.#table!.select(stored, probe))
         return otherKeyType === undefined ? answer : { ...answer, otherKeyType }
       }
       before = found
     }
+  }
+
+  /** Undefined if the peer has no class of the type. */
+  #classVersionAt(peer: PeerId, type: string): number | undefined {
+    const capability = capabilityAt(this.#parts.mesh.registry?.peers.get(peer) ?? {}, type)
+    return capability && (capability.version ?? 0)
   }
 
   async #rule(claim: ClaimRequest): Promise<Ruling> {

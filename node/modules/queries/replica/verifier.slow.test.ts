@@ -77,7 +77,9 @@ test.each(['changes', 'breaks'])(
     await mesh.clock.run(20_000)
     const expected = 15 * (how === 'changes' ? 7 : 6) // [unfit-keeps-rows]
     expect(await table.count('1 r', '1 s')).toBe(expected)
-    const { rows: counts } = await mesh.await(runtime.index(Note, 'words').counts())
+    const { rows: counts } = await mesh.await(
+      runtime.index(Note, 'words').counts({ allowPartial: how !== 'changes' }),
+    )
     expect(counts.reduce((sum, { count }) => sum + count, 0)).toBe(expected)
   },
 )
