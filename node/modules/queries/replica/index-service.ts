@@ -24,6 +24,7 @@ import { type Able, capabilityAt } from '../../../../mesh/capabilities.ts'
 import { type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import { failsBroadly, shardsOfType } from '../../../../mesh/registry/migrations.ts'
+import { commandLine } from '../../../api/command-line.ts'
 import type { IndexRow, IndexStatus } from '../../../api/indexes.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { Debounce, NO_LIMIT_MS, pollUntil, Signal } from '../../../ports/timing.ts'
@@ -135,7 +136,7 @@ const whyInDoubt = ({ failure }: IndexReplica, actors: number): string =>
   `any value may belong to ${actors === 1 ? 'an actor' : `one of ${actors} actors`} whose rows cannot be made. The status of the index lists them: deploy a class that can read their states, or repair or delete them${failure ? `. The first is ${JSON.stringify(failure[0])}: ${failure[1]}` : ''}`
 
 const whyOtherMeaning = (type: string): string =>
-  `a migration of ${type} changes its rows, so some are not in the version of this peer's class. Try again when all peers have the new class, and "mesh actors migrate ${type}" has ended. allowPartial gives the rows anyway`
+  `a migration of ${type} changes its rows, so some are not in the version of this peer's class. Try again when all peers have the new class, and "${commandLine('mesh actors migrate', [type])}" has ended. allowPartial gives the rows anyway`
 
 /** Empty if a transaction may rely on the rows [incomplete-is-said]. */
 function whyKeysAreUncertain(replica: IndexReplica, definition: string): string {

@@ -25,11 +25,20 @@ import { decodeState } from '../feed/feed-service.ts'
 import type { QueryParts } from '../parts.ts'
 import { NAMES_PER_BATCH } from '../query-requests.ts'
 import { shapeOf, storedEntries } from '../rows/index-entries.ts'
-import { actorsIn, type IndexTable, type OlderActors } from './index-table.ts'
-import type { IndexReplica } from './indexer.ts'
+import type { IndexInfo } from '../rows/indexes.ts'
+import { actorsIn, type IndexTable, type OlderActors, type StoredIndex } from './index-table.ts'
+import type { RangeWaiters } from './range-waiters.ts'
 
 /** A query waits for the comparison of this many actors, which takes about as long as a full page with states. */
 const AWAITED_ACTORS = 1000
+
+/** What the comparison needs of an `IndexReplica`. */
+interface ComparedReplica {
+  readonly info: IndexInfo
+  readonly stored: StoredIndex
+  readonly waiters: RangeWaiters
+  readonly indexer?: { readonly isServing: boolean; catchUp(): Promise<void> }
+}
 
 /** A state as its owner has stored it. `record` changes with the state. */
 interface StoredState extends StateAndInit {
@@ -49,7 +58,7 @@ export class OldRows {
   readonly #parts: QueryParts
   readonly #table: IndexTable
   readonly #type: TypeInfo
-  readonly #replica: IndexReplica
+  readonly #replica: ComparedReplica
   readonly #searches = new SharedRun(() => this.#searchAwaited())
   /** Actors with old states that the next query has to compare, wherever the search is. */
   readonly #suspects = new Set<string>()
@@ -59,7 +68,7 @@ export class OldRows {
   #searched: { readonly name: string; readonly actors: number } | undefined = { name: '', actors: 0 }
   #isSearchingOn = false
 
-  constructor(parts: QueryParts, table: IndexTable, type: TypeInfo, replica: IndexReplica) {
+  constructor(parts: QueryParts, table: IndexTable, type: TypeInfo, replica: ComparedReplica) {
     this.#parts = parts
     this.#table = table
     this.#type = type
