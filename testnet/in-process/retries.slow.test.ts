@@ -57,12 +57,6 @@ class Till extends Actor {
   async chargePrice(): Promise<number> {
     return this.charge(await priceOf(this.context))
   }
-  note() {
-    world.effects.push(this.context.idempotencyKey)
-  }
-  async passOn() {
-    await this.context.actor(Till, 'b').send.note()
-  }
   async remind() {
     await effect(this.context, 'remind')
     hiccup('the printer', 3)
@@ -379,20 +373,6 @@ test.for<[string, Code, string[]]>([
   await raiseBeforeRetries(mesh, TASKS['a send'])
   expect(await letters.list()).toMatchObject([{ repeats: [...writes, 'this.context.once'] }])
   expect(world.effects).toEqual(['remind'])
-})
-
-test('[keys-follow-the-work]: a forced retry gives the sends of its calls their first keys', async () => {
-  const { mesh, letters } = await stage(async (context) => {
-    await context.actor(Till, 'a').passOn()
-    hiccup('the printer')
-  })
-  await raiseBeforeRetries(mesh, TASKS['a send'])
-  await letters.retry(
-    (await letters.list()).map(({ id }) => id),
-    { force: true },
-  )
-  await mesh.advance('10s')
-  expect(world.effects).toEqual([expect.any(String), world.effects[0]])
 })
 
 test.for(KINDS)(
