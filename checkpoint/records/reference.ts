@@ -1,8 +1,8 @@
 // References to actors as values. A stored reference only says which actor it means. The reader makes it usable again, so
 // every decoder passes a function for that.
 //
-// - [options-never-travel] A reference with the options of `with` is refused as a value (checked.ts). Its reader would call
-//   without them: twice in spite of an `idempotencyKey`, or creating an actor in spite of `mustExist`.
+// - [options-never-travel] A reference with an option that changes what a call does is refused as a value (checked.ts). Its reader
+//   would call without the option: twice in spite of an `idempotencyKey`, or creating an actor in spite of `mustExist`.
 
 import { NoValue } from '../cbor-reader.ts'
 import { isBytes } from '../realms.ts'
@@ -42,9 +42,14 @@ export class Reference {
 /** Text that is equal for all references to one actor, whatever their options and their constructor's arguments. */
 export const actorOf = ({ [REFERENT]: { type, name } }: Reference): string => `${type}/${name}`
 
-/** The names of the options that the reference would lose as a value. `undefined` and `false` are the defaults. */
+/** The options that only say how long the holder of a reference waits. They change no call's effect, and stay behind. */
+const OF_HOLDER: readonly string[] = ['timeoutMs', 'signal']
+
+/** The names of the options that the reference must not lose as a value. `undefined` and `false` are the defaults. */
 export const optionNamesOf = ({ [OPTIONS]: options = {} }: Reference): readonly string[] =>
-  Object.entries(options).flatMap(([name, value]) => (value === undefined || value === false ? [] : name))
+  Object.entries(options).flatMap(([name, value]) =>
+    value === undefined || value === false || OF_HOLDER.includes(name) ? [] : name,
+  )
 
 /** What the codec writes after `REFERENCE_TAG`. */
 export function contentOf(reference: Reference): readonly unknown[] {

@@ -98,7 +98,13 @@ const OPTIONS: Required<CallOptions> = {
   mustExist: true,
 }
 
-test.each(Object.entries(OPTIONS))(
+const { timeoutMs, signal, ...OF_CALLS } = OPTIONS
+
+test('an argument leaves its timeoutMs and its signal behind', async () => {
+  await expect(shop().keep(card().with({ timeoutMs, signal }))).resolves.toBeUndefined()
+})
+
+test.each(Object.entries(OF_CALLS))(
   '[options-never-travel]: an argument with %s is refused',
   async (name, value) => {
     await expect(shop().keep(card().with({ [name]: value }))).rejects.toMatchObject({

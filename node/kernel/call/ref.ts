@@ -1,5 +1,5 @@
 // References: objects with the methods of the actor's class, each of which makes a call. A reference is a value: in a
-// state, an argument or a result, it is stored as the type and name of its actor. So it must have no options then [options-never-travel].
+// state, an argument or a result, it is stored as the type and name of its actor. So most options are refused then [options-never-travel].
 
 import { OPTIONS, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
