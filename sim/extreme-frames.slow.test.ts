@@ -16,6 +16,7 @@ class Stubborn extends Ledger {
   static readonly actorName = 'Ledger'
   static override readonly options = {
     ...Ledger.options,
+    sendsInOrder: false, // Otherwise the first send that throws would keep the others from being tried.
     retry: { attempts: Number.POSITIVE_INFINITY, delayMs: 60_000 },
   }
 }

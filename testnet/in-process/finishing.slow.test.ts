@@ -92,7 +92,8 @@ async function hangingIn(account: string, times: number, hasKey = false, how = '
   /** Crashes the host in each run, also after each quarantine, until the work counts as poison. */
   const convict = async (): Promise<void> => {
     for (let run = 1; run <= times; run++) {
-      if (run > 3) await mesh.advance('5 minutes')
+      // A run that lasted for a minute would have its blame fade.
+      for (let waits = 0; run > 3 && runs < run && waits < 60; waits++) await mesh.advance('5 seconds')
       await crashIn(run)
     }
     await mesh.advance('10 minutes')

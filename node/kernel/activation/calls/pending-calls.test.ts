@@ -16,7 +16,14 @@ const newPending = (): PendingCalls =>
     { hasObject: true },
   )
 const frameOf = (id: CallId): CallFrame =>
-  ({ id, chain: [] as CallFrame['chain'], token: '', args: new Uint8Array(), leftMs: 1000 }) as CallFrame
+  ({
+    id,
+    chain: [] as CallFrame['chain'],
+    token: '',
+    lowWaterMarks: { own: 0, all: 0 },
+    args: new Uint8Array(),
+    leftMs: 1000,
+  }) as CallFrame
 
 test.each([
   [0, 1, 2],
