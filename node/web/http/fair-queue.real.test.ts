@@ -1,3 +1,4 @@
+import { TokenBucket } from 'limiter'
 import { beforeEach, describe, expect, it, vi } from 'vitest'
 import { CLIENT_BYTES } from '../../limits/memory-budget.ts'
 import { Accounts, accountOf } from './accounts.ts'
@@ -245,6 +246,8 @@ describe('before `user` has run', () => {
   }
 
   it('[known-credentials-pay-first]: a user beyond the budget causes no further runs, on any transport', async () => {
+    // On a slow machine, the budget would refill while the socket opens.
+    using _ = vi.spyOn(TokenBucket.prototype, 'drip').mockReturnValue(false)
     const { asked, status, signIn, gateway, request } = await start({ budget: { requestsPerSecond: 1 } })
     await status('ada')
     const statuses = await Promise.all(range(50).map(() => status('ada')))
