@@ -94,6 +94,7 @@ describe.each(Object.entries(PLACES))('in %s', (_, run) => {
       })
       const error = await outcome.catch((thrown: unknown) => thrown)
       const refusal = {
+        code: expect.not.stringMatching('ACTOR_ERROR'),
         message: expect.stringMatching(/change anything through the node|used node.transaction/),
       }
       expect({ name, error, caught }).toMatchObject({ name, error: refusal, caught: refusal })
