@@ -31,6 +31,16 @@ class User extends Actor {
   async _end(flow: Workflow) {
     await flow.turn('end', () => this.context.deleteSelf())
   }
+  buy() {
+    this.workflows.start('secret', this._buy)
+  }
+  async _buy(flow: Workflow) {
+    try {
+      await flow.sleep('shipping', 86_400_000)
+    } finally {
+      await flow.step('refund', () => Promise.reject(new Error('secret')), { cancellable: false })
+    }
+  }
   book() {
     this.workflows.start('book', this._book)
   }
@@ -95,4 +105,31 @@ test('[deletion-reports-workflows]: no crash repeats a letter', { tags: 'night' 
     await mesh.advance('2 minutes')
     expect(await mesh.node.admin.deadLetters.list()).toMatchObject([LETTER, LETTER])
   })
+})
+
+test.for([
+  ['has just begun to undo its work', 0],
+  ['is undoing its work', '2 seconds'],
+  ['has failed to undo its work', '1 hour'],
+] as const)('[deletion-reports-workflows]: a cancelled workflow that %s', async ([, pause]) => {
+  await using mesh = await createTestMesh(options)
+  await ada(mesh).buy()
+  await mesh.advance('1 hour')
+  await ada(mesh).unsubscribe()
+  if (pause) await mesh.advance(pause)
+  await mesh.node.deleteActor(User, 'ada')
+  await mesh.advance('1 minute')
+  const letters = await mesh.node.admin.deadLetters.list()
+  expect(letters).toMatchObject([{ ...LETTER, method: '_buy' }])
+  expect(JSON.stringify(letters)).not.toContain('secret')
+})
+
+test('[deletion-reports-workflows]: a cancellation just before deleteActor leaves no letter', async () => {
+  await using mesh = await createTestMesh(options)
+  await ada(mesh).subscribe()
+  await mesh.advance('1 hour')
+  await ada(mesh).unsubscribe()
+  await mesh.node.deleteActor(User, 'ada')
+  await mesh.advance('1 minute')
+  expect(await mesh.node.admin.deadLetters.list()).toEqual([])
 })

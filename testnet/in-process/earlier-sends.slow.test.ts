@@ -21,6 +21,9 @@ class User extends Actor {
   notes() {
     return this.state.notes
   }
+  async hang(_secret: string) {
+    await new Promise(() => {})
+  }
   leave() {
     this.context.deleteSelf()
   }
@@ -37,6 +40,12 @@ class Sleeper extends User {
 class Clinic extends Actor {
   async tell(name: string, ...texts: string[]) {
     for (const text of texts) await this.context.actor(User, name).send.note(text)
+  }
+  hurry(name: string, text: string) {
+    this.context
+      .actor(User, name)
+      .note(text)
+      .catch(() => {})
   }
   async dismiss(name: string) {
     await this.context.actor(User, name).send.note('early')
@@ -80,6 +89,44 @@ test.for(Object.entries(DELETIONS))('[deleted-stays-deleted]: %s', async ([, rem
   await mesh.advance('2 minutes')
   expect(await node.states(User, ['ada'])).toEqual([undefined])
   expect(await node.admin.deadLetters.list()).toMatchObject([STUB, STUB])
+})
+
+test('[deleted-stays-deleted]: a write that its method has not awaited', async () => {
+  const { mesh, node, ada } = await stage()
+  await ada.note('first')
+  failing.add('early')
+  await mesh.actor(Clinic, 'one').hurry('ada', 'early')
+  await mesh.advance('2 seconds')
+  await node.deleteActor(User, 'ada')
+  failing.clear()
+  await mesh.advance('2 minutes')
+  expect(await node.states(User, ['ada'])).toEqual([undefined])
+  expect(await node.admin.deadLetters.list()).toMatchObject([STUB])
+})
+
+test.for([false, true])(
+  '[deleted-stays-deleted]: the actor has left already, with keepName: %s',
+  async (keepName) => {
+    const { mesh, node, ada } = await stage()
+    await sendEarly(mesh)
+    await ada.leave()
+    await expect(node.deleteActor(User, 'ada', { keepName })).rejects.toMatchObject({ code: 'NOT_FOUND' })
+    await mesh.advance('2 minutes')
+    expect(await node.states(User, ['ada'])).toEqual([undefined])
+    expect(await node.admin.deadLetters.list()).toMatchObject([STUB, STUB])
+    await ada.note('later')
+    expect(await ada.notes()).toEqual(['later'])
+  },
+)
+
+test('[deletion-reports-half-done]: a send that a forced deletion interrupts leaves a letter', async () => {
+  const { mesh, node, ada } = await stage()
+  await ada.note('first')
+  await ada.send.hang('secret')
+  await mesh.advance('2 seconds')
+  await node.deleteActor(User, 'ada', { force: true })
+  await mesh.advance('2 minutes')
+  expect(await node.admin.deadLetters.list()).toMatchObject([{ ...STUB, method: 'hang' }])
 })
 
 const MEANWHILE = {

@@ -76,6 +76,9 @@ class Order extends Actor {
   cancel() {
     this.state.isCancelled = true
   }
+  leave() {
+    this.context.deleteSelf()
+  }
   setAlarms(count: number, delayMs = 0) {
     for (let n = 0; n < count; n++) this.schedule.after(delayMs, this.run)
   }
@@ -429,4 +432,59 @@ test('an actor keeps the answers of all its waiting alarms', async () => {
   await order.setAlarms(1, 365 * 24 * 3600_000)
   await mesh.advance('5 hours')
   expect([(await order.outcomes()).length, world.effects.length]).toEqual([110, 110])
+})
+
+const remindsAndFails: Code = async (context) => {
+  await effect(context, 'remind')
+  hiccup('the printer', 3)
+}
+
+test('[lost-memory-is-a-change]: a letter gets no plain retry once its keyed call may have forgotten its once', async () => {
+  const { mesh, order, letters } = await stage((context, key) =>
+    context.actor(Till, 'a').with({ idempotencyKey: key() }).remind(),
+  )
+  await order.send.run()
+  await mesh.advance('26 hours')
+  const ids = (await letters.list()).map(({ id }) => id)
+  expect(await letters.retry(ids)).toMatchObject({ refused: [{ why: expect.stringContaining('--anew') }] })
+  await letters.retry(ids, { anew: true })
+  await mesh.advance('10s')
+  expect([await letters.list(), world.effects]).toEqual([[], ['remind', 'remind']])
+})
+
+test('[lost-memory-is-a-change]: a retry needs force if its actor has deleted itself with the memory', async () => {
+  const { mesh, order, letters } = await stage(remindsAndFails)
+  await order.outcomes()
+  await order.send.run()
+  await mesh.advance(500)
+  await order.leave()
+  await mesh.advance('1 minute')
+  expect([await letters.list(), world.effects]).toMatchObject([
+    [{ repeats: ['this.context.once'] }],
+    ['remind'],
+  ])
+})
+
+test('[deletion-reports-half-done]: the letter of work that has run a once leaves a stub', async () => {
+  const { mesh, order, letters } = await stage(remindsAndFails)
+  await order.outcomes()
+  await order.send.run()
+  await mesh.advance('1 minute')
+  await mesh.node.deleteActor(Order, 'one')
+  expect(await letters.list()).toMatchObject([{ code: 'ERASED', cause: expect.stringContaining('once') }])
+})
+
+test('a letter that was overtaken can still be retried anew', async () => {
+  const { mesh, order, letters } = await stage(remindsAndFails)
+  const ids = async (): Promise<number[]> => (await letters.list()).map(({ id }) => id)
+  await order.outcomes()
+  await order.send.run()
+  await order.send.outcomes()
+  await mesh.advance('1 minute')
+  await letters.retry(await ids(), { anew: true })
+  await mesh.advance('10s')
+  expect(await letters.list()).toMatchObject([{ code: 'OVERTAKEN', goesOnFrom: 'once("remind")' }])
+  await letters.retry(await ids(), { anew: true, force: true })
+  await mesh.advance('10s')
+  expect([await ids(), world.effects]).toEqual([[], ['remind', 'remind']])
 })

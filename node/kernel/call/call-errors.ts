@@ -109,7 +109,7 @@ export const killedForGood = (key: ActorKey): MeshError<'ACTOR_DIED'> =>
   new MeshError(
     'ACTOR_DIED',
     `${key} was killed and deleted while it ran this call. A new call finds no actor, or a new one`,
-    { executed: 'unknown' },
+    { executed: 'unknown', wasDeleted: true },
   )
 
 export const wasStopped = (key: ActorKey): MeshError<'ACTOR_DIED'> =>

@@ -86,6 +86,8 @@ export const RESTART = '#restart'
 
 /** `[{ force, keepName }]`: ends the actor. */
 export const DELETE = '#delete'
+/** The result of a `DELETE` that has found no actor, and has only stored its stamp. Since mesh version 3. */
+export const WAS_ABSENT = -1
 
 /** `[]`, in a transaction: takes the actor's lock, and returns whether it exists. */
 export const LOCK = '#lock'
