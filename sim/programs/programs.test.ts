@@ -227,6 +227,34 @@ test.each<[string, Program]>([
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])
 })
 
+test.each<[string, string, Op]>([
+  [
+    'an open write of an actor to itself ends with that actor',
+    'own work of a deleted actor',
+    {
+      kind: 'send',
+      id: 'send',
+      ops: [call('open', { back: true, unawaited: true }), { kind: 'delete', id: 'delete' }],
+    },
+  ],
+  [
+    'a retry that reuses a key with other arguments is refused',
+    'earlier attempt',
+    call('outer', {
+      key: 'fixed',
+      again: 'failed',
+      ops: [
+        call('ask', { quiet: true }),
+        call('keyed', { key: 'derived', catches: true }),
+        { kind: 'throw', id: 'throw', failsOnce: true },
+      ],
+    }),
+  ],
+])('the oracle knows that %s', async (_, excuse, op) => {
+  const { findings, excuses } = judge(await play({ seed: 1, peers: 1, app: [op], faults: [] }))
+  expect([findings, excuses]).toEqual([[], expect.arrayContaining([excuse])])
+})
+
 test('a program that is printed and read again has the same run', async () => {
   const program = await programOf(1)
   const first = await check(program)
