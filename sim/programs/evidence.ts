@@ -77,13 +77,16 @@ export class Evidence {
     return (isErased || isHalfDone) && this.outcome.letters.some(fits)
   }
 
-  /** Whether the operation's actor has had a dead letter, which an operator's deletion has then removed. */
+  /** Whether the operation's actor has had a dead letter, which a deletion has then removed. */
   mayHaveLostLetter({ actor }: Op): boolean {
     const { world, faults } = this.outcome
     const letteredAt = world.letteredAt.get(actor!) ?? Number.POSITIVE_INFINITY
     const later = faults.deletions.filter(
       (deletion) => deletion.actor === actor && letteredAt < deletion.doneAt,
     )
+    const { archived } = this.outcome
+    if (archived.some(([name, notes]) => name === actor && (notes.at(-1)?.tick ?? 0) > letteredAt))
+      return true
     // The letter that a deletion makes itself has to outlast that deletion.
     return later.length > 1 || later.some(({ askedAt }) => letteredAt < askedAt)
   }

@@ -238,6 +238,16 @@ test.each<[string, string, Op]>([
     },
   ],
   [
+    'an actor that deletes itself takes its letters along',
+    'deleted letter',
+    call('sender', {
+      ops: [
+        { kind: 'send', id: 'failing', ops: [{ kind: 'throw', id: 'throw' }] },
+        { kind: 'send', id: 'last', ops: [{ kind: 'delete', id: 'delete' }] },
+      ],
+    }),
+  ],
+  [
     'a retry that reuses a key with other arguments is refused',
     'earlier attempt',
     call('outer', {
