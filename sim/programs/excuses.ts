@@ -34,6 +34,8 @@ const BLIND_SPOTS = {
     'a keyed call of an attempt that has thrown stands, but no note has what that attempt saw',
   'kept answer': 'a retry or a repeated key gives an answer that is older than those of later calls',
   'new attempt': 'work that has thrown, or that its host has lost unseen, asks again',
+  'outage of a crashed host':
+    'a run on a crashed host hears that its call has not left, but the next host cannot know that',
   'closed connection': 'a connection may close at any fault',
 } as const
 

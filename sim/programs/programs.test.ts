@@ -222,6 +222,40 @@ test.each<[string, Program]>([
       faults: [{ kind: 'crash', at: 'throw', skips: 1, events: 3 }],
     },
   ],
+  [
+    'a crash binds the rerun to a call that has not left',
+    {
+      seed: 801,
+      peers: 3,
+      jitters: true,
+      app: [
+        {
+          kind: 'send',
+          id: 'send',
+          ops: [
+            {
+              kind: 'flow',
+              id: 'flow',
+              ops: [
+                {
+                  kind: 'step',
+                  id: 'step',
+                  ops: [
+                    call('open', {
+                      unawaited: true,
+                      ops: [call('varying', { key: 'derived', varies: true })],
+                    }),
+                  ],
+                },
+              ],
+            },
+            call('other', { ops: [{ kind: 'flow', id: 'second', ops: [{ kind: 'step', id: 'idle' }] }] }),
+          ],
+        },
+      ],
+      faults: [{ kind: 'crash', at: 'varying', events: 4 }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])
