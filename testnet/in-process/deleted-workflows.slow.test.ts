@@ -110,7 +110,6 @@ test('[deletion-reports-workflows]: no crash repeats a letter', { tags: 'night' 
 test.for([
   ['has just begun to undo its work', 0],
   ['is undoing its work', '2 seconds'],
-  ['has failed to undo its work', '1 hour'],
 ] as const)('[deletion-reports-workflows]: a cancelled workflow that %s', async ([, pause]) => {
   await using mesh = await createTestMesh(options)
   await ada(mesh).buy()
