@@ -309,7 +309,11 @@ describe('a transaction runs again', () => {
       await mesh.untilTrue(() => mesh.hostOf('Row/x') === 'new')
       expect(await mesh.await(row('x').get())).toBe(100)
     }
-    expect(await runsOf((tx) => values(tx).count({ prefix: [1] }), migrate)).toEqual([1, 0])
+    // The first run has counted the row. The second is refused, because its class would misread the converted rows.
+    const counts: number[] = []
+    const count = async (tx: Transaction) => counts.push(await values(tx).count({ prefix: [1] }))
+    await expect(runsOf(count, migrate)).rejects.toMatchObject({ code: 'INDEX_NOT_READY' })
+    expect(counts).toEqual([1])
   })
 
   test('but not for rows beyond its page or its range, nor for the value of a row that it has counted', async () => {
