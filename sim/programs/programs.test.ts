@@ -256,6 +256,19 @@ test.each<[string, Program]>([
       faults: [{ kind: 'crash', at: 'varying', events: 4 }],
     },
   ],
+  [
+    '[deletion-reports-half-done]: a send that a deletion ends at a checkpoint leaves a letter',
+    {
+      seed: 282,
+      peers: 3,
+      types: ['Own'],
+      app: [{ kind: 'send', id: 'send', ops: [call('write'), { kind: 'checkpoint', id: 'checkpoint' }] }],
+      faults: [
+        { kind: 'deletion of actor', at: 'write' },
+        { kind: 'crash', at: 'send' },
+      ],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])
