@@ -12,7 +12,10 @@ export interface MigrateOptions {
 
 /** An alarm, a send or a workflow that another version of its class has stored, as `static migrateWork` gets it. */
 export interface StoredWork {
-  /** The method that will run. It is `constructor` for the arguments with which a send creates its actor. */
+  /**
+   * The method that will run. It is `constructor` for the arguments with which a send creates its actor, and `setData` for the
+   * `data` of a connection, which is then the only argument.
+   */
   readonly method: string
   /** For a workflow, those after `flow`. */
   // biome-ignore lint/suspicious/noExplicitAny: they were the arguments of whatever the method was then

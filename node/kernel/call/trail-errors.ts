@@ -32,6 +32,11 @@ const MISMATCH_ADVICE =
 const UNREPEATABLE_ADVICE =
   'Take references from this.context, and read through the node inside this.context.once. Pass on what a feed or a watch gives with ref.send, or put it into this.state and return this.checkpoint() before the calls. A checkpoint also begins a new trail of calls'
 
+const OUTDATED = 'a stored answer of its this.context.once is from version'
+
+const OUTDATED_ADVICE =
+  "Check what its works of once have done, because a forced retry runs them again. Before a release raises the version, let such work end, or declare the old version 'unchanged' in migrateWork"
+
 const SHORTER_ADVICE =
   'Return this.checkpoint() after fewer calls, or split a step into several. Or make the writes with ref.send, or give replay: false to a read whose answer may differ in a rerun'
 
@@ -59,9 +64,17 @@ export const couldNotRunAgain = (trail: FailedTrail, { why, advice }: Overflow):
     { executed: 'no' },
   )
 
-/** `why`: from the line `unrepeatable` [unstored-input-forbids-rerun]. */
+/** The `why` of {@link cannotRunAgain} for [outdated-answer-fails-rerun]. */
+export const outdatedAnswer = (type: string, version: number): string =>
+  `${OUTDATED} ${version} of ${type}, and may mean something else now`
+
+/** `why`: from the line `unrepeatable` [unstored-input-forbids-rerun], or from {@link outdatedAnswer}. */
 export const cannotRunAgain = (trail: FailedTrail, why: string): MeshError =>
-  ambiguous(trail, `cannot run again, because ${why}`, UNREPEATABLE_ADVICE)
+  ambiguous(
+    trail,
+    `cannot run again, because ${why}`,
+    why.startsWith(OUTDATED) ? OUTDATED_ADVICE : UNREPEATABLE_ADVICE,
+  )
 
 /** The warning for a rerun that waits for its stored request with the title `missing` (trail-standstill.ts). */
 export const standsStill = (

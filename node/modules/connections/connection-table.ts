@@ -2,9 +2,14 @@
 // in that of its `onDisconnect`. So the state and the table never disagree, at any host.
 
 import { kept } from '../../../checkpoint/records/kept.ts'
-import type { Section, SectionChange, SectionType } from '../../../checkpoint/records/sections.ts'
+import type {
+  Section,
+  SectionChange,
+  SectionType,
+  SectionValue,
+} from '../../../checkpoint/records/sections.ts'
 import type { TaskQueue } from '../../../checkpoint/records/task-queue.ts'
-import { bytes, object, optional, text, variants } from '../../../checkpoint/shapes.ts'
+import { bytes, count, object, optional, text, variants } from '../../../checkpoint/shapes.ts'
 import type { CloseReason } from '../../api/connections.ts'
 import type { SectionDraftInit } from '../../kernel/task-queue/services.ts'
 import { CLOSED } from './limits.ts'
@@ -15,6 +20,8 @@ export interface ConnectionEntry {
   readonly id: string
   readonly user: Uint8Array
   readonly data?: Uint8Array | undefined
+  /** The version of the class that has set `data`, from a downgrade until the next start. From mesh version 3 on. */
+  readonly version?: number | undefined
   /** The actor has closed the connection, whose `onDisconnect` has not run yet. */
   readonly end?: CloseReason | undefined
 }
@@ -30,6 +37,7 @@ const readChange = variants<ConnectionChange, 'kind'>('kind', {
       id: text(),
       user: bytes,
       data: optional(bytes),
+      version: optional(count),
       end: optional(closeReason),
     }),
   },
@@ -71,6 +79,15 @@ export class ConnectionTable implements Section {
   view(): ConnectionEntries {
     this.#isViewed = true
     return this.entries
+  }
+
+  appValues(): readonly SectionValue[] {
+    return [...this.entries.values()].flatMap(({ version, ...entry }) => {
+      if (entry.data === undefined) return []
+      const replaced: SectionValue['replaced'] = (data, mark) =>
+        recorded({ kind: 'put', entry: { ...entry, data, ...(mark !== undefined && { version: mark }) } })
+      return { what: 'the data of a connection', method: 'setData', value: entry.data, version, replaced }
+    })
   }
 
   apply(stored: unknown): number {

@@ -22,6 +22,7 @@ import { makeTarget } from '../../kernel/call/target.ts'
 import { Context, type ContextServices } from '../../kernel/execute/context.ts'
 import { LocalExecutor } from '../../kernel/execute/local-executor.ts'
 import { inPresentShape, whySchemaRefuses } from '../../kernel/execute/migration.ts'
+import { convertedValues } from '../../kernel/execute/stored-values.ts'
 import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import type { App } from '../../kernel/type/actors-module.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
@@ -29,6 +30,7 @@ import { isReserved, POOL_JOBS_TYPE } from '../../kernel/type/reserved.ts'
 import { argumentsFor, creatingCallFor, type StoredCall } from '../../kernel/type/stored-work.ts'
 import { capabilityOf, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { realClock } from '../../ports/real-world.ts'
+import { CONNECTION_SECTION } from '../connections/connection-table.ts'
 import { declaredIntervals } from '../intervals/declaration.ts'
 import { checkJobs } from '../jobs/declared-jobs.ts'
 import { KeyValue } from '../kv/kv.ts'
@@ -181,6 +183,8 @@ export class Release {
         executor = new LocalExecutor({ info, context, init, limits, strayed: () => {} })
         return decodeInitial(executor.initial, this.makeRef)
       })
+      const values = stored.taskQueue.sections.get(CONNECTION_SECTION)?.appValues() ?? []
+      convertedValues(info, values, stored.version, this.makeRef)
       const copy = new StateCopies(state).newest
       await executor!.begin({ copy, fields, bytes: 0 }, false)
       return whySchemaRefuses(info, state) ?? state
@@ -233,7 +237,7 @@ function rollbackProblems(
     problems.push({
       kind: 'rollback',
       subject: `${name}.migrateWork`,
-      why: `the alarms, sends and workflows that this release stores would wait under version ${running}, until that has static migrateWork = { ${workVersion}: … }`,
+      why: `the alarms, sends and workflows that this release stores, and its actors whose connections have data, would wait under version ${running}, until that has static migrateWork = { ${workVersion}: … }`,
     })
   return problems
 }

@@ -16,6 +16,7 @@
 import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import { encode, NO_PATCH } from '../../../../checkpoint/records/codec.ts'
 import { isEnding } from '../../../../checkpoint/records/records.ts'
+import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../../mesh/registry/migrations.ts'
@@ -34,6 +35,12 @@ import {
   UnfitState,
 } from '../../execute/migration.ts'
 import { quarantinedState } from '../../execute/shapes.ts'
+import {
+  convertedValues,
+  markedTrails,
+  markedValues,
+  type VersionChange,
+} from '../../execute/stored-values.ts'
 import { isA } from '../../messages/thrown.ts'
 import type { TypeInfo } from '../../type/type-info.ts'
 import { quarantineReason, START } from '../poison/poison-checks.ts'
@@ -106,12 +113,17 @@ export class Converter {
     // The registry learns the version first. Otherwise the shard could get an owner that cannot read its newest record
     // [owner-can-read-state].
     await reports.announce(entry, info.version, signal)
-    if (next === log) return log
+    if (next === log) {
+      // A downgrade has left its marked values to this class.
+      const values = this.#convertedValues(log)
+      if (values.length > 0) log.commit(undefined, undefined, values)
+      return log
+    }
     const claiming = this.#claim(log, next, () => !signal.aborted)
     const endClaim = claiming && (await claiming)
     try {
       signal.throwIfAborted()
-      this.#store(log, next)
+      this.#store(log, next, this.#convertedValues(log))
     } finally {
       endClaim?.(log)
     }
@@ -221,7 +233,7 @@ export class Converter {
         endClaim = claiming && (await claiming)
         if (isOvertaken() || log.taskQueue.prepared) continue
         const { wakeAt } = log
-        this.#store(log, next)
+        this.#store(log, next, next.version === log.version ? [] : this.#convertedValues(log))
         log.wakeAt = wakeAt // Keep the wake time, or falling asleep would need a second record.
       } catch (error) {
         if (hasCode(error, 'MESH_UNAVAILABLE') && isOvertaken()) continue
@@ -244,12 +256,14 @@ export class Converter {
 
   #takeBack(log: ActorLog, to: number): Conversion {
     let older: StateAndInit
+    let values: readonly TaskQueueChange[]
     try {
       older = this.#asStart(() => inOlderVersion(this.#info, log, to, this.#services.makeRef))
+      values = markedValues(log.taskQueue.sections.appValues(), this.#versionChange(log, to))
     } catch (error) {
       return this.#unfit(error)
     }
-    this.#store(log, older)
+    this.#store(log, older, values)
     return this.#fit('converted')
   }
 
@@ -268,6 +282,17 @@ export class Converter {
 
   get #downgradeTo(): number | undefined {
     return downgradeTarget(registryOf(this.#services.mesh), this.#info.name, this.#info.version)
+  }
+
+  /** The changes that bring the values in the actor's sections to the version of the class. Throws UnfitState. */
+  #convertedValues(log: ActorLog): readonly TaskQueueChange[] {
+    const values = log.taskQueue.sections.appValues()
+    if (values.length === 0) return []
+    return this.#asStart(() => convertedValues(this.#info, values, log.version, this.#services.makeRef))
+  }
+
+  #versionChange({ version }: ActorLog, to: number): VersionChange {
+    return { info: this.#info, from: version, to, meshVersion: this.#services.taskQueue.workVersion() }
   }
 
   #asStart<Result>(work: () => Result): Result {
@@ -304,12 +329,17 @@ export class Converter {
     return { why: error.message, isSuspected: isA(error, SuspectedState) }
   }
 
-  /** Records the converted state. Within one version, only the new fields are written, however large the state is. */
-  #store(log: ActorLog, next: StateAndInit): void {
+  /**
+   * Records the converted state, and the changes of its `values`. Within one version, only the new fields are written, however large
+   * the state is. Another version takes a snapshot, which shares its record with the changes [unmarked-value-follows-state].
+   */
+  #store(log: ActorLog, next: StateAndInit, values: readonly TaskQueueChange[] = []): void {
+    const changes = [...values, ...markedTrails(log.taskQueue, this.#versionChange(log, next.version))]
     const observed = this.#services.ranges?.observe(this.#log.entry.key, log, true)
     if (next.version !== log.version) log.migrate(next)
     else if (next.state === log.state) log.migrate(next, NO_PATCH)
     else log.migrate(next, encode(additions(log.state as FieldValues, next.state as FieldValues)))
+    if (changes.length > 0) log.commit(undefined, undefined, changes)
     this.#stored = [log, log.sequence]
     observed?.()
   }

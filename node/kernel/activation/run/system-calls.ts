@@ -16,6 +16,7 @@ import { isKept } from '../../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
 import type { StateAndInit, StoredState } from '../../../../checkpoint/records/replay.ts'
 import type { Bytes } from '../../../../checkpoint/records/rope.ts'
+import type { SectionValue } from '../../../../checkpoint/records/sections.ts'
 import {
   TaskQueue,
   type TaskQueueChange,
@@ -28,6 +29,7 @@ import type { CodeOrigin } from '../../../api/running-call.ts'
 import { type Ticket, ticket } from '../../../driver/parcels.ts'
 import { runAppCode } from '../../call/app-code.ts'
 import { UnfitState, whySchemaRefuses } from '../../execute/migration.ts'
+import { convertedValues } from '../../execute/stored-values.ts'
 import type { CallFrame } from '../../messages/frames.ts'
 import { textOf } from '../../messages/remote-error.ts'
 import { DEAD_LETTERS } from '../../task-queue/failed-work.ts'
@@ -146,10 +148,11 @@ export async function replacementIn(frame: CallFrame, actor: HostedActor): Promi
   const { entry, services } = actor
   const { makeRef } = services
   const source = await firstArgumentOf(frame, actor)
-  const read = (value: unknown): SentState => {
+  const read = (value: unknown): SentState & { readonly values: readonly SectionValue[] } => {
     const sent = sentState(value)
-    TaskQueue.from([0, sent.alarms ?? []]).sections.readAll(services.sections) // Now, or the commit could fail halfway.
-    return sent
+    const { sections } = TaskQueue.from([0, sent.alarms ?? []])
+    sections.readAll(services.sections) // Now, or the commit could fail halfway.
+    return { ...sent, values: sections.appValues() }
   }
   const sent = tryRead(read, source)
   if (sent === undefined) throw new MeshError('BAD_INPUT', `restoring ${entry.key} needs a state`)
@@ -163,7 +166,14 @@ export async function replacementIn(frame: CallFrame, actor: HostedActor): Promi
   if (refusal !== undefined) throw new MeshError('BAD_INPUT', refusal)
   const origin = record === undefined ? 'backup' : `record ${record}`
   const label = `#restore ${isImport ? 'import' : origin}`
-  return { label, stored, alarms, mayReplace, partners, isTrial }
+  try {
+    const values = runAppCode(by, () => convertedValues(actor.info, sent.values, version, makeRef))
+    return { label, stored, alarms: [...alarms, ...values], mayReplace, partners, isTrial }
+  } catch (error) {
+    throw error instanceof UnfitState
+      ? new MeshError('BAD_INPUT', `restoring it failed: ${error.message}`)
+      : error
+  }
 }
 
 /** Converts an earlier state to the present version of the class. Rejects with BAD_INPUT. */
