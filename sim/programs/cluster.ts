@@ -45,6 +45,8 @@ export interface Process {
   readonly peer: SimPeer
   readonly runtime: Runtime
   readonly node: MeshNode
+  /** The release of the app with which the process has started (marks.ts). */
+  readonly release: number
   readonly threads: SimWorkers
   /** The actors' clock. */
   readonly clock: PeerClock
@@ -217,6 +219,7 @@ export class Cluster {
     const { id, driver, store } = peer
     const { program, jobs, log } = this.#init
     const { Runtime, BaseNode, NodeEventSource, ActorView } = this.#library
+    const release = Number(this.hasRelease)
     const classes = Object.entries(classesOf(this.#library)[this.hasRelease ? 'next' : 'first'])
     const types = Object.fromEntries(classes.filter(([name]) => this.#init.types.has(name)))
     const clock = this.time.clockOfProcess(START_AT)
@@ -251,7 +254,7 @@ export class Cluster {
       actorView: new ActorView({ driver, runtime, clock }),
     })
     if (this.#library === PRESENT) guardMembers('node', node)
-    this.#processes.set(id, { peer, runtime, node, threads, clock, ended: Promise.withResolvers() })
+    this.#processes.set(id, { peer, runtime, node, threads, clock, release, ended: Promise.withResolvers() })
     this.#setWallClocks()
   }
 

@@ -122,8 +122,7 @@ class Play {
       told: this.#app.told,
       world: this.#world,
       faults: this.#faults,
-      troubles: [...this.#troubles, ...sim.failures],
-
+      troubles: [...this.#troubles, ...this.#world.misread, ...sim.failures],
       events: time.events,
     }
   }

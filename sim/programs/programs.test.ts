@@ -312,6 +312,31 @@ test.each<[string, string, Op]>([
   expect([findings, excuses]).toEqual([[], expect.arrayContaining([excuse])])
 })
 
+const OUTLASTS_RELEASE: Op = { kind: 'nap', id: 'nap', ms: 28_000 }
+const step = (id: string, ...ops: Op[]): Op => ({ kind: 'step', id, ops })
+
+test.each<[string, Op]>([
+  [
+    'an answer of once',
+    { kind: 'send', id: 'send', ops: [{ kind: 'pay', id: 'pay', once: true }, OUTLASTS_RELEASE] },
+  ],
+  ['the data of a connection', { kind: 'message', id: 'message', ops: [OUTLASTS_RELEASE] }],
+  [
+    'the result of a step',
+    call('start', {
+      ops: [{ kind: 'flow', id: 'flow', ops: [step('first'), step('second', OUTLASTS_RELEASE)] }],
+    }),
+  ],
+])('%s does not reach the next release with its old mark', async (_, op) => {
+  const { findings, outcome } = await check({
+    seed: 1,
+    peers: 1,
+    app: [op],
+    faults: [{ kind: 'release', at: 'nap' }],
+  })
+  expect([findings, outcome?.faults.struck]).toEqual([[], ['release']])
+})
+
 test('a program that is printed and read again has the same run', async () => {
   const program = await programOf(1)
   const first = await check(program)

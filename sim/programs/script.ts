@@ -3,6 +3,7 @@
 
 import type { ActorContext, AnyRef } from '../../node/api/actor.ts'
 import type { CallOptions } from '../../node/api/call-options.ts'
+import { checkMark, marked } from './marks.ts'
 import { bytesOf, type Note, type Saw, type Seen, seenError, THROWN } from './note.ts'
 import { everyOp, type Op } from './program.ts'
 import { stage, type World } from './world.ts'
@@ -10,10 +11,15 @@ import { stage, type World } from './world.ts'
 /** What a context, a node and a transaction have in common. */
 export type Mesh = Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states' | 'changes'>
 
+/** What a method returns. */
+export type Result = [note: Note, padding: Uint8Array, release: number]
+
 export interface ScriptInit {
   /** That of the method, the step or the transaction. */
   readonly id: string
   readonly mesh: Mesh
+  /** The release of the app whose code runs (marks.ts). */
+  readonly release: number
   /** Undefined in a transaction of the app. */
   readonly context?: ActorContext
   /** Asked only when an operation needs the key, because the mesh notes that a method has read it. */
@@ -50,13 +56,16 @@ export const refOf = (mesh: Pick<Mesh, 'actor'>, actor: string | undefined, ...i
 /** A call that `creates` passes its input only to the constructor, so that nothing else tells two such calls apart. */
 export async function callOnce(
   mesh: Pick<Mesh, 'actor'>,
+  release: number,
   op: Op,
   input: number,
   options: { readonly timeoutMs: number | undefined; readonly idempotencyKey: string | undefined },
 ): Promise<Note> {
   const ref = op.creates ? refOf(mesh, op.actor, input) : refOf(mesh, op.actor)
   const args = [op, op.creates ? undefined : input, bytesOf(op.id, op.kb)]
-  const [note] = (await ref.with(options as CallOptions)[methodOf(op)]!(...args)) as [Note]
+  stage.world.calledBy.getOrInsert(op.id, new Set()).add(release)
+  const [note, , mark] = (await ref.with(options as CallOptions)[methodOf(op)]!(...args)) as Result
+  checkMark('the result of a call', { release: mark }, release)
   return note
 }
 
@@ -183,7 +192,8 @@ export class Script {
 
   #send(op: Op, input: number): Promise<Seen> {
     const tick = this.#world.tick()
-    return refOf(this.#init.mesh, op.actor).send[methodOf(op)]!(op, input).then(() => ({ input, tick }))
+    const { mesh, release } = this.#init
+    return refOf(mesh, op.actor).send[methodOf(op)]!(marked(op, release), input).then(() => ({ input, tick }))
   }
 
   async #call(op: Op, given: number): Promise<Seen> {
@@ -213,14 +223,15 @@ export class Script {
 
   async #callAndRepeat(op: Op, input: number): Promise<Note> {
     const mesh = this.#meshOf(op)
+    const { release } = this.#init
     const idempotencyKey = op.key === 'derived' ? `${op.id} ${this.#init.key()}` : op.key && op.id
     try {
-      return await callOnce(mesh, op, input, { timeoutMs: op.timeoutMs, idempotencyKey })
+      return await callOnce(mesh, release, op, input, { timeoutMs: op.timeoutMs, idempotencyKey })
     } catch (error) {
       if (!wantsRepeat(op, seenError(error))) throw error
       this.#world.repeated.add(op.id)
       if (!this.#isRunning || this.#init.context?.type === 'Isolated') this.#world.repeatedLate.add(op.id)
-      return callOnce(mesh, op, input, { timeoutMs: undefined, idempotencyKey })
+      return callOnce(mesh, release, op, input, { timeoutMs: undefined, idempotencyKey })
     }
   }
 
@@ -341,9 +352,11 @@ export class Script {
       return this.#world.draw()
     }
     if (op.once) {
-      const value = await this.#init.context!.once(op.id, pay)
+      const { context, release } = this.#init
+      const receipt = await context!.once(op.id, () => marked({ value: pay() }, release))
+      checkMark('an answer of once', receipt, release)
       if (!this.#hasEnded) this.#world.answered.add(op.id)
-      return { key, input, value }
+      return { key, input, value: receipt.value }
     }
     pay()
     return { key, input }

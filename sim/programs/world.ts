@@ -81,6 +81,10 @@ export class World {
   readonly staleAnswers = new Map<string, number>()
   /** The methods and steps of which a run has thrown something else than the missing answer of a call. A retry may make new calls. */
   readonly failed = new Set<string>()
+  /** By call, the releases of the app whose code has made it (marks.ts). */
+  readonly calledBy = new Map<string, Set<number>>()
+  /** A finding for each kind of value that code has got with the mark of another release. */
+  readonly misread = new Set<string>()
   /** A running method has got CALL_EXPIRED. */
   hasExpiredCall = false
   readonly #hasFailedOnce = new Set<string>()
