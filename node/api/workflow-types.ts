@@ -107,7 +107,7 @@ export interface TurnOptions {
   readonly cancellable?: boolean
   /**
    * True: a release has inserted this operation before ones that open workflows may have passed. It runs for them, too,
-   * and replaces none.
+   * and replaces none. After a rollback, workflows go on without it, so do not rename it while it has this option.
    */
   readonly added?: boolean
 }

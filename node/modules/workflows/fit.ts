@@ -2,6 +2,10 @@
 //
 // `Fit` detects non-determinism in a replay. Unchanged code asks for all stored names (steps, turns and waits) before a new
 // one. Code that does not may have renamed a payment step, and would pay twice.
+//
+// - [added-name-may-go] Code may lack a name that is stored as `added`, whether that is open or has ended. Otherwise a rollback would
+//   fail the workflows that are in such a name. But if the name has failed or timed out, and the code lacks what has begun
+//   since, that may be a refund, and the code would go on to ship.
 
 import { decode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -33,14 +37,18 @@ export class Fit {
     this.#missed = new Map([...steps].filter(([, step]) => step.kind !== 'race' && !isReset(step)))
   }
 
-  asked({ name, kind, isAdded }: NameRequest, stored: StepEntry | undefined): void {
+  /** `isCancelled`: a cancellation reaches the name, so it cannot begin. */
+  asked({ name, kind, isAdded }: NameRequest, stored: StepEntry | undefined, isCancelled: boolean): void {
     this.#missed.delete(name)
     if (isAdded || kind === 'race') return
-    if (stored === undefined) this.#unknown ??= name
-    else {
+    if (stored !== undefined) {
       this.#reached = Math.max(this.#reached, stored.tick)
       this.#isAmongStored ||= this.#unknown !== undefined
+      return
     }
+    // Code without the added name that a cancellation has ended gets that cancellation here, and so reaches the stored names after it.
+    if (isCancelled && this.#missed.values().some(isCancelledAddition)) return
+    this.#unknown ??= name
   }
 
   /** The error if the code does not fit, given how it has ended so far. Ask only after replaying all stored outcomes. */
@@ -51,10 +59,22 @@ export class Fit {
       step.end === undefined
         ? isDone && step.kind !== 'step'
         : hasSucceeded(step) && (isDone || (step.end.tick < this.#reached && !this.#isAmongStored))
-    const missed = [...this.#missed.values()].find((step) => !mayGo(step))
+    const missed = [...this.#missed.values()].find((step) =>
+      step.isAdded ? this.#hasLedAway(step) : !mayGo(step),
+    )
     return missed && unfit(missed, this.#unknown)
   }
+
+  /** Whether names have begun after the error or the time-out of `step`, and the code asks for none of them [added-name-may-go]. */
+  #hasLedAway(step: StepEntry): boolean {
+    const { end } = step
+    if (end === undefined || end.how === 'cancelled' || hasSucceeded(step)) return false
+    return end.tick > this.#reached && this.#missed.values().some(({ tick }) => tick > end.tick)
+  }
 }
+
+const isCancelledAddition = ({ isAdded, end }: StepEntry): boolean =>
+  isAdded === true && end?.how === 'cancelled'
 
 /** Whether a retry of the failed workflow has reset this name. The corrected code may then omit the name. */
 const isReset = ({ kind, end, attempts, errors }: StepEntry): boolean =>

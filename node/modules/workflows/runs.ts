@@ -17,7 +17,7 @@ import type { StepAttempt } from './attempt.ts'
 import { WorkflowRun } from './run.ts'
 import { SemaphoreSlot, type StepSlots } from './slots.ts'
 import { UpdateWriter } from './update-writer.ts'
-import { type WorkflowEntry, workflowsIn } from './workflow-table.ts'
+import { isOpen, type WorkflowEntry, workflowsIn } from './workflow-table.ts'
 
 /** How long an actor that restarts waits for its running steps. A move has its own limit (host/hand-overs.ts). */
 const LAST_STEPS_MS = 5000
@@ -32,7 +32,7 @@ interface Dormant extends WorkflowEntry {
   readonly slots: readonly SemaphoreSlot[]
 }
 
-const openIn = ({ steps }: WorkflowEntry) => [...steps.values()].filter(({ end }) => end === undefined)
+const openIn = ({ steps }: WorkflowEntry) => [...steps.values()].filter(isOpen)
 
 /** When the workflow's first wait ends, not counting the steps that wait for one of `slots`. */
 const dueAtOf = (workflow: WorkflowEntry, slots: readonly SemaphoreSlot[]): number => {

@@ -24,7 +24,7 @@ import {
   type WorkflowListPosition,
   type WorkflowsWanted,
 } from './open-workflow-requests.ts'
-import { type StepEntry, workflowsIn } from './workflow-table.ts'
+import { isOpen, type StepEntry, workflowsIn } from './workflow-table.ts'
 
 /** Each counted actor takes some hundred bytes until the census is forgotten. */
 const MOST_ACTORS = 100_000
@@ -212,7 +212,7 @@ const openIn = (actor: ActorKey, taskQueue: TaskQueue): readonly OpenWorkflow[] 
       status: isCancelled ? 'cancelled' : 'running',
       startedAt,
       waitsFor: [...steps.values()]
-        .filter(({ end }) => end === undefined)
+        .filter(isOpen)
         .sort((a, b) => b.errors.length - a.errors.length)
         .slice(0, MOST_WAITS)
         .map(waitOf),

@@ -37,15 +37,17 @@ export const timelines = (taskQueue: TaskQueue): readonly WorkflowTimeline[] =>
     .all()
     .map(({ head, steps }) => ({
       ...workflowStatus(head),
-      steps: [...steps.values()].map(({ name, kind, attempts, at, dueAt, errors, isRunning, end }) => ({
-        name,
-        kind,
-        status:
-          end?.how ?? (isRunning ? 'running' : head.failure && errors.length > 0 ? 'failed' : 'waiting'),
-        attempts,
-        startedAt: at,
-        ...(end && { endedAt: end.at }),
-        ...(dueAt !== undefined && { dueAt }),
-        errors,
-      })),
+      steps: [...steps.values()]
+        .filter(({ isLeftOut }) => !isLeftOut)
+        .map(({ name, kind, attempts, at, dueAt, errors, isRunning, end }) => ({
+          name,
+          kind,
+          status:
+            end?.how ?? (isRunning ? 'running' : head.failure && errors.length > 0 ? 'failed' : 'waiting'),
+          attempts,
+          startedAt: at,
+          ...(end && { endedAt: end.at }),
+          ...(dueAt !== undefined && { dueAt }),
+          errors,
+        })),
     }))
