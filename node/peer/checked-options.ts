@@ -9,7 +9,7 @@ import type { NodeOptions, NodeSettings } from '../api/node.ts'
 import { checkDefined, checkNames, FLAG, type OptionRule, TEXT } from '../api/option-names.ts'
 import { checkLabels, checkResources } from '../kernel/type/placement.ts'
 import { checkLastingNames } from '../kernel/type/type-names.ts'
-import { MIN_MEMORY_BYTES, memoryBudget } from '../limits/memory-budget.ts'
+import { MEMORY_BYTES, memoryBudget } from '../limits/memory-budget.ts'
 import { releaseOf } from '../ops/observe/releases.ts'
 import { realMemoryLimits } from '../ports/real-world.ts'
 import { archiveOf } from './archive-option.ts'
@@ -62,10 +62,7 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
   mdns: FLAG,
   host: FLAG,
   keep: FLAG,
-  memoryBytes: [
-    (value) => typeof value === 'number' && Number.isFinite(value) && value >= MIN_MEMORY_BYTES,
-    `a number of bytes, at least ${MIN_MEMORY_BYTES / 2 ** 20} * 2 ** 20`,
-  ],
+  memoryBytes: MEMORY_BYTES,
   retainedBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
   diskReserveBytes: [(value) => Number.isFinite(value) && (value as number) >= 0, 'a number of bytes'],
   settings: OBJECT,

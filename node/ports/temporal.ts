@@ -5,9 +5,12 @@ import { PACKAGE_ROOT } from '../entries.ts'
 
 const require = createRequire(PACKAGE_ROOT)
 
+/** The global, if this Node.js or the app has set one. */
+export const globalTemporal = (): typeof Temporal | undefined => globalThis.Temporal
+
 /** The Temporal of Node.js, or else the polyfill, which is loaded at the first use and sets no global. */
 export function temporal(): typeof Temporal {
-  return globalThis.Temporal ?? require('temporal-polyfill').Temporal
+  return globalTemporal() ?? require('temporal-polyfill').Temporal
 }
 
 export type Instant = Temporal.Instant

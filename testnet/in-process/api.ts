@@ -11,10 +11,13 @@ export interface TestMeshPeerOptions
   extends Pick<NodeOptions, 'actors' | 'gateway' | 'jobs' | 'labels' | 'resources' | 'host' | 'keep'> {
   /** Fakes, of which a test gives only those that it needs. A function is called once, and not for each peer. */
   readonly services?: ServicesOption<Partial<Services>>
+  /** The memory of the real peer, from which the bound of a state follows (STATE_FULL). Default: 512 MiB. */
+  readonly memoryBytes?: number
 }
 
 /** Options of `createTestMesh`. */
-export interface TestMeshOptions extends Pick<TestMeshPeerOptions, 'gateway' | 'jobs' | 'services'> {
+export interface TestMeshOptions
+  extends Pick<TestMeshPeerOptions, 'gateway' | 'jobs' | 'services' | 'memoryBytes'> {
   /** The actor classes of all peers that have none of their own, by the names of their types: `{ Counter, Cart }`. */
   readonly actors?: ActorClasses
   /** The number of peers from 1 to 20, or the options of each. Default 3. */
@@ -52,7 +55,7 @@ export interface TestMesh extends AsyncDisposable {
   readonly kv: MeshNode['kv']
   /** All peers, including those that do not run: `[0, 1, 2]`. */
   readonly peers: readonly number[]
-  /** The mesh's time in milliseconds since 1970. Actors get it from `Date.now()` and `new Date()`. */
+  /** The mesh's time in milliseconds since 1970. Actors get it from `Date.now()`, `new Date()` and `Temporal.Now`. */
   readonly now: number
 
   /** The node of a running peer, with the limits of `node`. It ends with the peer; a restart makes another one. */
@@ -83,8 +86,8 @@ export interface TestMesh extends AsyncDisposable {
    */
   restart(peer: number, options?: TestMeshPeerOptions): Promise<void>
   /**
-   * A rolling deployment: {@link restart} with these options for one peer after the other, crashed ones first. Resolves when
-   * the states are migrated, and the indexes verified.
+   * A rolling deployment: {@link restart} with these options for one peer after the other, crashed ones first. From the call on,
+   * only restarted peers begin steps of workflows. Resolves when the states are migrated, and the indexes verified.
    */
   deploy(options?: TestMeshPeerOptions): Promise<void>
   /** Cuts these peers off from all others, and from `node`. They still reach each other. */

@@ -152,6 +152,9 @@ class InProcessMesh implements HarnessedMesh {
         ),
       hasLeases: () => this.#running().some(({ runtime }) => runtime.client.hasLeases),
       leapt: () => this.#setClocks(),
+      everySecond: () => {
+        for (const node of this.#running()) node.warnOfLoad()
+      },
       leftBehind: ({ work }) =>
         this.#log({
           actor: work.scope.chain.at(-1),
@@ -293,14 +296,24 @@ class InProcessMesh implements HarnessedMesh {
   }
 
   async deploy(options?: TestMeshPeerOptions): Promise<void> {
-    // While a peer is down, the mesh may have no other one to spare.
-    const crashed = this.peers.filter((peer) => this.#machineAt(peer).node === undefined)
-    for (const peer of new Set([...crashed, ...this.peers])) await this.restart(peer, options)
+    await this.#restartAll(options)
     const isDone = () => !this.#running().some(({ runtime }) => runtime.queries.isUpgrading)
     await this.#time.during(
       'patient',
       pollUntil(this.#time.clock, isDone, UPGRADE_MS, () => this.#closing !== undefined),
     )
+  }
+
+  /**
+   * No further step begins at a peer that waits for its restart. Otherwise the workflows that are in a step would run on under the
+   * former release, and a test could not see what the next one does with them.
+   */
+  async #restartAll(options: TestMeshPeerOptions | undefined): Promise<void> {
+    using holds = new DisposableStack()
+    for (const { runtime } of this.#running()) holds.defer(runtime.workflows.holdSteps())
+    // While a peer is down, the mesh may have no other one to spare.
+    const crashed = this.peers.filter((peer) => this.#machineAt(peer).node === undefined)
+    for (const peer of new Set([...crashed, ...this.peers])) await this.restart(peer, options)
   }
 
   async #begin(machine: Machine): Promise<void> {
@@ -372,6 +385,7 @@ class InProcessMesh implements HarnessedMesh {
       peer,
       actors,
       jobs: options.jobs,
+      memoryBytes: options.memoryBytes,
       archive: id === OWN_ID ? undefined : this.#archive,
       services: this.#services.get(options.services)!.services,
       time: this.#time,

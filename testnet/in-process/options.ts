@@ -7,6 +7,7 @@ import { checkNames, checkOptions, FLAG, type OptionRule } from '../../node/api/
 import { checkNotInSeconds } from '../../node/api/times.ts'
 import { ActorTypes } from '../../node/kernel/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
+import { MEMORY_BYTES } from '../../node/limits/memory-budget.ts'
 import { checkJobs } from '../../node/modules/jobs/index.ts'
 import { declaredIndexes } from '../../node/modules/queries/index.ts'
 import { msOf } from '../duration.ts'
@@ -32,6 +33,7 @@ const OPTIONS: Readonly<Record<keyof TestMeshOptions, true>> = {
   gateway: true,
   services: true,
   jobs: true,
+  memoryBytes: true,
   peers: true,
   now: true,
   patienceMs: true,
@@ -45,6 +47,7 @@ const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, OptionRule | true
   jobs: true,
   labels: true,
   resources: true,
+  memoryBytes: MEMORY_BYTES,
   host: FLAG,
   keep: FLAG,
 }
@@ -89,8 +92,13 @@ export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
   check(Number.isInteger(seed), 'seed', seed, 'a whole number')
   check(typeof log === 'function', 'log', log, 'a function that takes a line of text')
   const given = typeof peers === 'number' ? Array.from({ length: peers }, () => ({})) : peers
-  const { actors = {}, jobs = {}, services } = options
-  const app = { actors, jobs, ...(services && { services }) }
+  const { actors = {}, jobs = {}, services, memoryBytes } = options
+  const app = {
+    actors,
+    jobs,
+    ...(memoryBytes !== undefined && { memoryBytes }),
+    ...(services && { services }),
+  }
   checkPeerOptions(app, 'options')
   const all = given.map((peer, index) => changedOptions(app, peer, `peers[${index}]`))
   return { peers: all, own: { ...app, host: false, keep: false }, now: at, patienceMs, seed, log }

@@ -13,13 +13,22 @@ import type { Invoke } from '../../node/kernel/call/ref.ts'
 import { asNode } from '../../node/kernel/call/scope.ts'
 import { guarded } from '../../node/kernel/call/untracked.ts'
 import type { KernelHarness } from '../../node/kernel/kernel.ts'
+import type { StateBound } from '../../node/kernel/storage/read/heavy-states.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
+import { memoryBudget } from '../../node/limits/memory-budget.ts'
 import { ActorView } from '../../node/ops/observe/actor-view.ts'
-import { inFull, warningFields } from '../../node/ops/observe/lasting-warnings.ts'
+import { ofHotKey } from '../../node/ops/observe/key-warnings.ts'
+import {
+  inFull,
+  LastingWarnings,
+  type Warning,
+  warningFields,
+} from '../../node/ops/observe/lasting-warnings.ts'
 import { meshWarnings } from '../../node/ops/observe/mesh-warnings.ts'
 import { classWarnings } from '../../node/ops/observe/migration-warnings.ts'
 import { actorStatusOf, peerRef } from '../../node/ops/observe/node-status.ts'
 import type { LogLine } from '../../node/ops/observe/printable.ts'
+import { ofHeavyStates } from '../../node/ops/observe/state-warnings.ts'
 import {
   callOperation,
   OF_REAL_PEER,
@@ -47,6 +56,7 @@ export interface PeerNodeInit extends Pick<RuntimeInit, 'archive' | 'jobs' | 'se
   readonly name: string
   readonly peer: SimPeer
   readonly actors: ActorClasses
+  readonly memoryBytes: number | undefined
   readonly time: MeshTime
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly deployed: KernelHarness['deployed']
@@ -55,6 +65,16 @@ export interface PeerNodeInit extends Pick<RuntimeInit, 'archive' | 'jobs' | 'se
   readonly wrap: AppWrappers | undefined
   /** Ends the simulated process. Called once. */
   readonly kill: () => void
+}
+
+/** The bound of a state on a peer with that memory, by default a small one. A test must not depend on its machine or its heap. */
+function boundFor(memoryBytes = 512 * 2 ** 20): StateBound {
+  const { stateBytes, arrayBytes } = memoryBudget(memoryBytes, {
+    container: 0,
+    machine: Infinity,
+    heap: Infinity,
+  }).limits
+  return { stateBytes, arrayBytes }
 }
 
 const missing = (method: string) => (): Promise<never> =>
@@ -102,6 +122,10 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly #wait: RunUntilDone
   readonly #wrap: AppWrappers | undefined
   readonly #kv: KeyValueStore
+  readonly #time: MeshTime
+  readonly #log: PeerNodeInit['log']
+  readonly #lasting = new LastingWarnings()
+  #loadWarnings: readonly Warning[] = []
   #kill: (() => void) | undefined
 
   constructor({
@@ -111,6 +135,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     archive,
     jobs,
     services,
+    memoryBytes,
     time,
     nameOf,
     deployed,
@@ -136,6 +161,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       archive,
       jobs,
       services,
+      limits: boundFor(memoryBytes),
       logger: { info: () => {}, warn },
       events: events.ofActors,
       statusOf,
@@ -165,6 +191,7 @@ export class PeerNode extends BaseNode implements MeshNode {
     })
     driver.onRegistry((state) => events.registry(state))
     const startedAt = clock.now()
+    const ofLoad = (): readonly Warning[] => this.#loadWarnings
     super({
       name,
       startedAt,
@@ -175,7 +202,7 @@ export class PeerNode extends BaseNode implements MeshNode {
       warnings: {
         get full() {
           const ofMesh = meshWarnings(driver, clock.now() - startedAt)
-          return warningFields([...ofMesh, ...classWarnings(runtime.queries, name)], inFull)
+          return warningFields([...ofMesh, ...classWarnings(runtime.queries, name), ...ofLoad()], inFull)
         },
       },
       actorView: new ActorView({ driver, runtime, clock: time.clock }),
@@ -185,6 +212,8 @@ export class PeerNode extends BaseNode implements MeshNode {
     this.runtime = runtime
     this.events = events
     this.#kv = driven(wait, super.kv, 'call', 'watch')
+    this.#time = time
+    this.#log = log
     this.#wait = wait
     this.#wrap = wrap
     this.forApp = driven(wait, besideTransactions(this, drivenAdmin(wait, this)), 'call', 'watch')
@@ -233,6 +262,15 @@ export class PeerNode extends BaseNode implements MeshNode {
       queries.isBehind ||
       this.runtime.watches.isBehind
     )
+  }
+
+  /** Reports STATE_FILLS and HOT_KEY, as a real peer does. Call it about once a second. */
+  warnOfLoad(): void {
+    const { host } = this.runtime
+    const now = this.#time.clock.now()
+    this.#loadWarnings = [...ofHeavyStates(host), ...ofHotKey(host.hotKeys.look(now))]
+    for (const { code, text } of this.#lasting.toReport(this.#loadWarnings, now))
+      if (!this.events.emit('warning', { code, text })) this.#log({ msg: text })
   }
 
   crash(): void {

@@ -78,6 +78,8 @@ export interface TimeInit {
   /** Whether a call would time out if its caller missed its polls. */
   readonly hasLeases: () => boolean
   readonly leapt: () => void
+  /** Called about once in a second of the actors' clock, and at most once for a leap. */
+  readonly everySecond: () => void
   /** Called once for a method that `advance` does not wait for any more. */
   readonly leftBehind: (run: UnfinishedRun) => void
   /** Called for a call that has begun again from a checkpoint {@link MANY_CHECKPOINTS} times, and at each tenfold of that. */
@@ -132,6 +134,8 @@ export class MeshTime implements Runs {
   #ranAt = 0
   /** Real time that has passed and that the clocks have not used yet [real-time-for-outside-work]. */
   #creditMs = 0
+  /** When `everySecond` is due, on the actors' clock. A timer would shorten the leaps. */
+  #secondAt = 0
 
   /** For the actor runtimes. */
   readonly clock: Clock = {
@@ -271,6 +275,10 @@ export class MeshTime implements Runs {
     this.#creditMs = isSlow ? this.#creditMs - inMs : 1
     setImmediate(this.#turn) // comes first, because the event may throw
     acts(this)
+    if (this.#actors.now >= this.#secondAt) {
+      this.#secondAt = this.#actors.now + 1000
+      this.#init.everySecond()
+    }
     if (this.#endsAdvance({ inMs, isInFlight, isBusy, isSlow })) return
     if (isSlow || isBusy || !this.#leaps()) this.#step(inMs)
   }

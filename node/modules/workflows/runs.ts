@@ -54,6 +54,7 @@ export class WorkflowRuns implements Companion {
   readonly #updates: UpdateWriter
   readonly #parts: CompanionParts
   readonly #stepSlots: StepSlots
+  readonly #holdsSteps: () => boolean
   readonly #runs = new Map<string, WorkflowRun>()
   readonly #dormant = new Map<string, Dormant>()
   /** The keys of the workflows that an earlier object of the actor has begun. */
@@ -67,7 +68,8 @@ export class WorkflowRuns implements Companion {
   #patience: { cancel(): void } | undefined
   #isPatient = true
 
-  constructor(parts: CompanionParts, stepSlots: StepSlots) {
+  constructor(parts: CompanionParts, stepSlots: StepSlots, holdsSteps: () => boolean) {
+    this.#holdsSteps = holdsSteps
     this.#stepSlots = stepSlots
     this.#parts = parts
     this.#updates = new UpdateWriter(parts, () => this.running)
@@ -107,7 +109,14 @@ export class WorkflowRuns implements Companion {
     return [...this.#runs.values()].flatMap(({ attempts, awaited }) => [...attempts, ...awaited])
   }
 
-  readonly #mayBeginSteps = (): boolean => !this.#isMoving && !this.#parts.services.taskQueue.isLeaving()
+  readonly #mayBeginSteps = (): boolean =>
+    !this.#isMoving && !this.#holdsSteps() && !this.#parts.services.taskQueue.isLeaving()
+
+  /** Begins what has become due while the peer held its steps. */
+  resume(): void {
+    for (const run of this.#runs.values()) run.wake()
+    this.#parts.taskQueue.arm()
+  }
 
   /** Takes over the slots that the actor's last object has claimed before it was passivated. */
   inherit(note: SleepNote): void {

@@ -42,7 +42,7 @@ export const FULL_MEMORY = 'other large states that are in use fill the memory o
 
 export type StateBound = Pick<RuntimeLimits, 'stateBytes' | 'arrayBytes'>
 
-/** False in a simulated mesh, which must not depend on its machine. */
+/** False in the simulator, which must not depend on its machine. */
 export const hasBound = ({ stateBytes }: StateBound): boolean => stateBytes < Number.POSITIVE_INFINITY
 
 export const shareOf = ({ heap, arrays }: Weight, { stateBytes, arrayBytes }: StateBound): number =>
