@@ -12,7 +12,7 @@ export const WARNINGS = {
   ARCHIVE_GAP: 'the archive has a new gap without restore points. The warning stays for an hour',
   ARCHIVE_LACKS: 'the newest restore point, or the one that was just restored, lacks changes of some types',
   ARCHIVE_NOT_CLEANED: 'expired objects cannot be deleted from the archive. The upload goes on',
-  ARCHIVE_TAKEN_OVER: 'another mesh owns the archive now, so this one takes no writes',
+  ARCHIVE_TAKEN_OVER: 'another mesh owns the archive now, or may own it, so this one takes no writes',
   AT_RISK: 'the loss of one more peer, or of a zone or machine, would stop actors or lose data',
   BACKLOG: "compaction or the inventory of journals is so far behind that it takes half of this peer's time",
   BAD_MESSAGE: 'a peer sent a message that makes no sense, and it was dropped',

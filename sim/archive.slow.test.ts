@@ -995,6 +995,101 @@ test.each([1, 3])(
   },
 )
 
+/** A mesh whose peers have the option `restore`, with a ledger on each of them, which is named after its peer. */
+async function leasedMesh(peers: number) {
+  const objects = new MemoryObjects()
+  const at = await meshOf(peers, { archive: { objects, needsLease: true } })
+  for (const id of at.ids) await at.place(id, id, 'first')
+  await at.mesh.clock.run(LEASE_MS)
+  const add = (id: PeerId, token: string) => code(at.send(id, id, 'add', [token]))
+  return {
+    at,
+    objects,
+    add,
+    /** Expects that each ledger takes a write. */
+    async expectWrites(token: string): Promise<void> {
+      for (const { id } of at.live) await at.call(id, id, 'add', token)
+    },
+  }
+}
+
+test.each([1, 3])(
+  '[no-lease-no-write]: %i peers that are cut off from their store take no write once a successor has begun',
+  async (peers) => {
+    const { at, objects, add } = await leasedMesh(peers)
+    const { texts } = watchWarnings(at)
+    const runtime = at.runtimes.get(at.ids.at(-1)!)!
+    objects.isAway = true
+    await at.mesh.await(founder(at, otherWayTo(objects)))
+    const changes = [
+      ...at.ids.map((id) => add(id, 'refused')),
+      code(runtime.kv.put('key', 1)),
+      code(runtime.delete('Ledger', at.ids[0]!)),
+      code(runtime.transactions.run((tx) => tx.actor(Ledger, at.ids[0]!).add('refused'))),
+    ]
+    expect(new Set(await at.mesh.await(Promise.all(changes)))).toEqual(new Set(['ARCHIVE_TAKEN_OVER']))
+    await at.mesh.clock.run(1000)
+    for (const { id } of at.live) {
+      expect(await at.tokens(id, id)).toEqual(['first'])
+      expect(texts(id)).toContain('could not be renewed')
+    }
+  },
+)
+
+test('[no-lease-no-write]: a short outage stops no write, and a long one only until it ends, also through a restart', async () => {
+  const { at, objects, add, expectWrites } = await leasedMesh(1)
+  objects.isAway = true
+  await at.mesh.clock.run(LEASE_MS / 2)
+  await expectWrites('short')
+  await at.mesh.clock.run(LEASE_MS)
+  expect(await at.mesh.await(add(at.head, 'long'))).toBe('ARCHIVE_TAKEN_OVER')
+  // A platform would replace a server that is not ready, and its last changes would be lost with its disk.
+  const { driver, clock } = at.mesh.peers.get(at.head)!
+  expect(await at.mesh.await(new Readiness(driver, clock, () => false).whyNotServing())).toBeUndefined()
+  await deploy(at)
+  expect(await at.mesh.await(add(at.head, 'restarted'))).toBe('ARCHIVE_TAKEN_OVER')
+  objects.isAway = false
+  await at.mesh.clock.run(6000)
+  await expectWrites('back')
+  expect(await at.tokens(at.head, at.head)).toEqual(['first', 'short', 'back'])
+})
+
+test('[no-lease-no-write]: one renewal serves all hosts, and no write fails at rest, in a deployment or without the archiver', async () => {
+  const { at, objects, expectWrites } = await leasedMesh(3)
+  const leases = () =>
+    objects.objects
+      .keys()
+      .filter((name) => name.startsWith('leases/'))
+      .toArray().length
+  const before = leases()
+  await at.mesh.clock.run(60_000)
+  expect(leases() - before).toBeLessThanOrEqual(12)
+  await expectWrites('rested')
+  for (const id of at.ids) {
+    await deploy(at, [id])
+    await expectWrites(`deployed ${id}`)
+  }
+  at.mesh.kill(at.runtimes.get(at.head)!.past.archiver.status!.archiver as PeerId)
+  for (let n = 0; n < 20; n++) {
+    await expectWrites(`killed ${n}`)
+    await at.mesh.clock.run(2000)
+  }
+})
+
+test('[no-lease-no-write]: a server that was frozen for longer than its lease renews it before its next write', async () => {
+  const { at, objects, add, expectWrites } = await leasedMesh(1)
+  const [id] = at.ids as [PeerId]
+  at.mesh.freeze(id)
+  await at.mesh.clock.run(2 * LEASE_MS)
+  at.mesh.thaw(id)
+  await expectWrites('thawed')
+  at.mesh.freeze(id)
+  objects.isAway = true
+  await at.mesh.await(founder(at, otherWayTo(objects)))
+  at.mesh.thaw(id)
+  expect(await at.mesh.await(add(id, 'refused'))).toBe('ARCHIVE_TAKEN_OVER')
+})
+
 test('[newest-timeline-regains-lease]: a founder that hangs stops the writes only until its lease expires, and then founds nothing', async () => {
   const mesh = await archivedMesh(1)
   const { at, objects } = mesh

@@ -26,7 +26,8 @@ export interface ArchiveOptions extends ArchiveAddress {
   /**
    * A peer that would bootstrap a mesh, although the archive has one, waits until that mesh has stopped, restores its newest
    * restore point and takes the archive over. Unless that stop was orderly, the mesh is then paused. Default false: it rejects with
-   * DATA_DIR_EMPTY. Never give it to a copy with the address of its origin.
+   * DATA_DIR_EMPTY. Never give it to a copy with the address of its origin. Because of such successors, a peer with this option
+   * refuses writes while its mesh has not renewed the archive's lease for 20 seconds.
    */
   readonly restore?: boolean
 }

@@ -1,6 +1,6 @@
 // Whether the mesh's data may grow. Each peer measures its own disk (../peer/directory/reserve.ts), and
 // gossips a shortage. Nothing is stored, so the state ends by itself, also when the full peer is stopped.
-// A mesh that has lost its archive to another one has no room at all (../modules/past/archive/ownership.ts).
+// A mesh that has lost its archive to another one, or may have, has no room at all (../modules/past/archive/ownership.ts).
 //
 // - [one-full-disk-stops-growth] One full replica is enough. The others could commit without it, but it would fall behind
 //   for good, and the next loss would stop everything.
@@ -19,6 +19,9 @@ const ALLOWANCE_BYTES = 2 * 1024 * 1024
 export const SUPERSEDED =
   'another mesh has taken over the archive, so this one takes no writes: they would be lost. If the other one is its successor, stop this one; "mesh backup" saves what it has. If this one is to go on, stop the other, and run "mesh archive take-over" here. To keep both, start this one with another archive or none'
 
+export const LAPSED =
+  'the lease of the archive could not be renewed, so this peer takes no writes: with the option restore (--archive-restore), a successor may have started, and would lack them. Writes go on when the lease is renewed, and "mesh archive" shows what prevents that. To write without the lease, start the peers without that option'
+
 export class Quota {
   readonly #self: PeerId
   readonly #roleOf: (peer: PeerId) => Role | undefined
@@ -27,6 +30,9 @@ export class Quota {
   #full: readonly Member[] = []
   #isShort = false
   #isSuperseded = false
+  #hasLapsed = (): boolean => false
+  /** {@link isReadOnly} as the listeners know it. */
+  #wasReadOnly = false
   #allowance = ALLOWANCE_BYTES
   #fullSince: number | undefined
 
@@ -41,14 +47,18 @@ export class Quota {
   }
   /** The mesh takes no new data, for either reason. */
   get isFull(): boolean {
-    return this.#full.length > 0 || this.#isSuperseded
+    return this.#full.length > 0 || this.isReadOnly
+  }
+  /** The mesh takes no change at all, because it has a successor, or cannot rule one out. */
+  get isReadOnly(): boolean {
+    return this.#isSuperseded || this.#hasLapsed()
   }
   get isSuperseded(): boolean {
     return this.#isSuperseded
   }
   /** The rest of a reserve is needed for deletions, and for the protocol. */
   get isExhausted(): boolean {
-    return this.#isSuperseded || this.#full.some(({ description }) => description.disk?.level === 'exhausted')
+    return this.isReadOnly || this.#full.some(({ description }) => description.disk?.level === 'exhausted')
   }
   get hasAllowance(): boolean {
     return this.#allowance > 0 && !this.isExhausted
@@ -64,7 +74,7 @@ export class Quota {
   }
 
   error(): MeshError<'DISK_FULL'> | MeshError<'ARCHIVE_TAKEN_OVER'> {
-    if (this.#isSuperseded) return new MeshError('ARCHIVE_TAKEN_OVER', SUPERSEDED)
+    if (this.isReadOnly) return new MeshError('ARCHIVE_TAKEN_OVER', this.#isSuperseded ? SUPERSEDED : LAPSED)
     const names = this.#full.map(({ description }) => description.name).join(' and of ')
     return new MeshError(
       'DISK_FULL',
@@ -72,13 +82,16 @@ export class Quota {
     )
   }
 
-  supersede(isSuperseded: boolean): void {
-    if (isSuperseded === this.#isSuperseded) return
+  /** `hasLapsed` is asked at each write, because a process that was frozen may run a call before any timer. */
+  followLease(isSuperseded: boolean, hasLapsed: () => boolean): void {
     this.#isSuperseded = isSuperseded
+    this.#hasLapsed = hasLapsed
+    if (this.isReadOnly === this.#wasReadOnly) return
+    this.#wasReadOnly = !this.#wasReadOnly
     for (const listener of this.#listeners) listener()
   }
 
-  /** Called whenever {@link isFull} or {@link isSuperseded} has changed. */
+  /** Called whenever {@link isFull} or {@link isReadOnly} has changed. */
   onChange(listener: () => void): void {
     this.#listeners.push(listener)
   }

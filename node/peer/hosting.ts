@@ -66,7 +66,12 @@ export async function openRuntime(init: OpenRuntimeInit) {
     services: around.services,
     makeRef: around.makeRef,
     jobs: options.jobs,
-    archive: archive && { objects: objects!, key: archive.cipher, retentionMs: archive.retentionMs },
+    archive: archive && {
+      objects: objects!,
+      key: archive.cipher,
+      retentionMs: archive.retentionMs,
+      needsLease: archive.restore,
+    },
     // After a fatal error, the warnings about actors are only its consequences, and would hide it.
     logger: {
       info: logger.info.bind(logger),

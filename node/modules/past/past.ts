@@ -79,7 +79,10 @@ export class Past implements Module {
   }
 
   host(): HostModule {
-    return { whyWriteWaits: this.#holds.whyWriteWaits, mustSync: this.#flushes.mustSync }
+    return {
+      whyWriteWaits: (frame) => this.#holds.whyWriteWaits(frame) ?? this.archiver.whyWriteWaits,
+      mustSync: this.#flushes.mustSync,
+    }
   }
 
   registryChanged(): void {

@@ -126,7 +126,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerGauges> {
     verdicts: runtime.queries.trials.verdicts(),
     memoryBytes: parts.memoryBytes,
     diskReserveBytes: parts.diskReserveBytes,
-    isDiskFull: driver.quota.isFull && !driver.quota.isSuperseded,
+    isDiskFull: driver.quota.isFull && !driver.quota.isReadOnly,
     isPaused: driver.registry?.isPaused === true,
     archive: runtime.past.archiver.status,
     now: driver.wall,

@@ -6,7 +6,7 @@
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { type ArchiveStatus, lacksText } from '../../api/archive.ts'
 import type { MeshDriver } from '../../driver/driver.ts'
-import { SUPERSEDED } from '../../driver/quota.ts'
+import { LAPSED, SUPERSEDED } from '../../driver/quota.ts'
 import {
   type Archiver,
   archiverOf,
@@ -66,6 +66,7 @@ export class ArchiveWarnings {
     this.#newest = status?.newest
     const isLate = now - this.#currentAt > BEHIND_MS
     return [
+      ...(quota.isReadOnly ? [LEASE_LAPSED] : []),
       ...behind(archiverOf(this.#mesh)?.name, status, isLate),
       ...(isLate ? firstUpload(status) : []),
       ...lacking(status),
@@ -151,7 +152,7 @@ function whyBehind(
       : undefined
   if (status?.problem !== undefined) return status.problem
   if (!isLate || status?.firstUpload !== undefined) return undefined
-  return `${archiver} is catching up, or its store is slow or does not answer. Calls keep working. If this persists, check the store and the network to it`
+  return `${archiver} is catching up, or its store is slow or does not answer. If this persists, check the store and the network to it`
 }
 
 const TAKEN_OVER: Warning = {
@@ -159,6 +160,13 @@ const TAKEN_OVER: Warning = {
   code: 'ARCHIVE_TAKEN_OVER',
   text: SUPERSEDED,
   over: 'this mesh owns its archive again, and accepts writes',
+}
+
+const LEASE_LAPSED: Warning = {
+  key: 'archive lease',
+  code: 'ARCHIVE_TAKEN_OVER',
+  text: LAPSED,
+  over: 'this mesh has renewed the lease of its archive, or has found its successor',
 }
 
 const lacking = (status: ArchiveStatus | undefined): readonly Warning[] =>

@@ -158,7 +158,7 @@ export class Tentative {
   checkRoom(): void {
     const { log, services } = this.#parts
     const { quota } = services.mesh
-    if (!quota.isFull || this.writes === 0 || (this.isDeleted && !quota.isSuperseded)) return
+    if (!quota.isFull || this.writes === 0 || (this.isDeleted && !quota.isReadOnly)) return
     if (quota.isExhausted || !shrinks(log.state, this.patches, this.tasks, services.makeRef))
       throw quota.error()
   }

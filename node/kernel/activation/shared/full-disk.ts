@@ -39,7 +39,7 @@ export function permitFor(frame: CallFrame, quota: Quota): FullDiskPermit {
   // Allow a deleted actor's last sends. Otherwise deletions would hang.
   if (isLastSend && !quota.isExhausted) return 'any'
   if (isSend(id) || leftMs > NO_LIMIT_MS / 2) return 'wait' // [promised-work-awaits-room]
-  return quota.isSuperseded ? 'no change' : 'shrink' // [superseded-mesh-takes-no-writes]
+  return quota.isReadOnly ? 'no change' : 'shrink' // [superseded-mesh-takes-no-writes]
 }
 
 export const mayGrow = (permit: FullDiskPermit): boolean => permit === 'any' || permit === 'finish'

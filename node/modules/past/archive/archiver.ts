@@ -1,6 +1,6 @@
 // One peer's part in the continuous backup (ADR 0076). Of the peers that have the option `archive`, the one with the lowest
 // ID is the archiver. Every two seconds it takes a watermark, uploads up to that (timeline-writer.ts), and tells the others
-// how far it has got. Nothing that a call needs waits for any of this.
+// how far it has got. No call waits for an upload.
 
 import type { Catalog, RestorableSpan } from '../../../../checkpoint/archive/catalog.ts'
 import type { Cipher } from '../../../../checkpoint/archive/cipher.ts'
@@ -94,6 +94,8 @@ export interface ArchiveInit {
   readonly key?: Cipher | undefined
   /** The shortest retention that this peer accepts [retention-belongs-to-archive]. */
   readonly retentionMs?: number | undefined
+  /** The option `restore`: a successor may start by itself, so this peer writes only under the lease [no-lease-no-write]. */
+  readonly needsLease?: boolean | undefined
 }
 
 export type MeshView = Pick<MeshHandle, 'self' | 'registry' | 'pointer' | 'members'>
@@ -180,6 +182,8 @@ export class Archiver {
     this.#ownership = new Ownership({
       ...parts,
       objects: archive?.objects,
+      needsLease: archive?.needsLease === true,
+      archiver: () => archiverOf(mesh)?.peer,
       key: () => this.key(),
       timelines: () => this.#timelines,
       isArchiver: () => this.#isArchiver,
@@ -209,6 +213,10 @@ export class Archiver {
   /** Whether this peer has the option `archive`. */
   get isSet(): boolean {
     return this.#archive !== undefined
+  }
+
+  get whyWriteWaits(): string | undefined {
+    return this.#ownership.isConfirming ? 'its host is renewing the lease of the archive' : undefined
   }
 
   /** {@link status}, or until the first report what this peer knows by itself. */
