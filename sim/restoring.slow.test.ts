@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import type { RestoredActors } from '../node/api/restoring.ts'
+import { HOLD_WRITES } from '../node/modules/past/backup/write-holds.ts'
 import type { Runtime } from '../node/runtime.ts'
 import { sweep } from '../test/sweep.ts'
 import { EPOCH, nameOf } from '../testnet/in-process/mesh.ts'
@@ -66,9 +67,18 @@ class Bank extends AppRun {
     return this.runtimes.get(this.peers[0]!)!
   }
 
+  get backups() {
+    return this.#runtime.past.backups
+  }
+
+  /** Gives each purse that many coins. */
+  put(coins: number): Promise<unknown> {
+    return Promise.all(NAMES.map((name) => this.call('Purse', name, 'put', coins)))
+  }
+
   async open(): Promise<void> {
     await this.begin()
-    await this.mesh.await(Promise.all(NAMES.map((name) => this.call('Purse', name, 'put', 0))))
+    await this.mesh.await(this.put(0))
     await this.mesh.clock.run(3000)
   }
 
@@ -200,6 +210,68 @@ test.each([false, true])(
         /journal \w+ is gone. Nothing was changed.*retains logs since/,
       )
     expect(await bank.coins()).toEqual(hasArchive ? NAMES.map(() => OPENING) : before)
+  },
+)
+
+/** A bank that has changed since `at`. While `isSlow` is set, its last peer answers everything in time but the restore's hold. */
+async function bankWithSlowHost() {
+  const bank = new Bank(1, 3, false)
+  await bank.open()
+  const at = bank.now
+  await bank.mesh.clock.run(100)
+  await bank.mesh.await(bank.put(100))
+  const { driver } = bank.mesh.peers.get(nameOf(0))!
+  const host = { isSlow: false }
+  const ask = driver.ask.bind(driver)
+  vi.spyOn(driver, 'ask').mockImplementation(async (peer, request, body, timeoutMs) => {
+    if (!host.isSlow || peer !== nameOf(2) || request.kind !== HOLD_WRITES.kind)
+      return ask(peer, request, body, timeoutMs)
+    await new Promise<void>((resolve) => bank.mesh.clock.set(timeoutMs, resolve))
+    throw new Error('does not answer')
+  })
+  return { bank, at, host, driver, backups: bank.backups }
+}
+
+test('[no-hold-no-restore]: a restore fails beside a host that does not confirm, and waits for one that is late', async () => {
+  const { bank, at, host, backups } = await bankWithSlowHost()
+  host.isSlow = true
+  await expect(bank.mesh.await(backups.restoreActors('Purse', { at }), 60_000)).rejects.toMatchObject({
+    code: 'MESH_UNAVAILABLE',
+    executed: 'no',
+    message: expect.stringContaining('has not confirmed'),
+  })
+  expect(await bank.coins()).toEqual(NAMES.map(() => OPENING + 100))
+
+  bank.mesh.clock.set(5000, () => Object.assign(host, { isSlow: false }))
+  let writes: Promise<unknown> | undefined
+  const onProgress = (): void => {
+    writes ??= bank.put(1)
+  }
+  await bank.mesh.await(backups.restoreActors('Purse', { at, onProgress }))
+  await bank.mesh.await(writes!)
+  expect(await bank.coins()).toEqual(NAMES.map(() => OPENING + 1))
+})
+
+test.each(['stays silent', 'confirms again'])(
+  '[no-hold-no-restore]: a long restore overwrites no call of a host whose hold has run out, and which %s',
+  async (then) => {
+    const { bank, at, host, driver, backups } = await bankWithSlowHost()
+    const [compared, goesOn] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const onProgress = (): void => {
+      host.isSlow = true
+      vi.spyOn(driver.background, 'spendAwaited').mockImplementation(() => goesOn.promise)
+      compared.resolve()
+    }
+    const restoring = backups.restoreActors('Purse', { at, onProgress })
+    await bank.mesh.await(compared.promise)
+    const writes = bank.put(1)
+    await bank.mesh.clock.run(13_000)
+    host.isSlow = then === 'stays silent'
+    await bank.mesh.clock.run(2000)
+    goesOn.resolve()
+    await expect(bank.mesh.await(restoring)).rejects.toThrow('has not confirmed')
+    await bank.mesh.await(writes)
+    expect(await bank.coins()).toEqual(NAMES.map(() => OPENING + 101))
   },
 )
 

@@ -62,7 +62,7 @@ import { type ActorBlocks, inBatches, namesIn, type PastActorLookup, PastActors 
 import { PastSources, type RestoreSource, wholeMomentIn } from './past-sources.ts'
 import { scheduledWorkOf } from './scheduled-work.ts'
 import { SplitTransactions } from './split-transactions.ts'
-import { holdWrites, isWithin } from './write-holds.ts'
+import { HeldWrites, isWithin } from './write-holds.ts'
 
 /** A plan up to this size stays in memory. For a larger plan, the moments are compared a second time during the writes. */
 const PLAN_BYTES = 32 * 1024 * 1024
@@ -140,9 +140,9 @@ export async function restoreActors(
       'each actor numbers its own records: with `record`, give the `name` of one actor',
     )
   const sources = new PastSources(parts, parts.openArchive)
-  const endHold = options.dryRun ? async () => {} : await holdWrites(parts, span)
+  const held = options.dryRun ? undefined : await HeldWrites.begin(parts, type, span)
   const restore = (past: RestoreSource, present: PastActors): Promise<RestoredActors> =>
-    new Restore({ parts, type, span, options, past, present, endHold }).run()
+    new Restore({ parts, type, span, options, past, present, held }).run()
   try {
     if (record !== undefined)
       return await restore(
@@ -162,7 +162,7 @@ export async function restoreActors(
   } catch (error) {
     throw userErrorOf(type, 'restored', error)
   } finally {
-    await endHold()
+    await held?.end()
   }
 }
 
@@ -212,7 +212,8 @@ interface RestoreInit {
   readonly options: RestoreActorsOptions
   readonly past: RestoreSource
   readonly present: PastActors
-  readonly endHold: () => Promise<void>
+  /** Undefined in a dry run. */
+  readonly held: HeldWrites | undefined
 }
 
 class Restore {
@@ -268,6 +269,7 @@ class Restore {
     // Read all that the restore needs before its first change, so that a missing log changes nothing.
     const plan = await this.#compareAll()
     await this.#checkTransactions()
+    this.#init.held?.check()
     if (!options.dryRun)
       await this.#carryOut(plan).catch((cause: unknown) => {
         throw new MeshError(
@@ -499,7 +501,8 @@ class Restore {
     await this.#swap()
     for (const [{ name }, error] of this.#conflicts) this.#count({ kind: 'failed', name, error })
     this.#advance('written', this.#conflicts.size)
-    await this.#init.endHold()
+    this.#init.held?.check() // A write may have reached its host long after the check before it.
+    await this.#init.held?.end()
     await this.#bringLettersBack()
     await inParallel(
       [...Map.groupBy(this.#sendsToRepeat(), ({ from }) => from).values()],
@@ -515,6 +518,7 @@ class Restore {
     await inParallel(writes, AT_ONCE, async (write) => {
       parts.checkOpen()
       await parts.mesh.background.spendAwaited('backup', 1, 'sent' in write ? write.sent.state.length : 0)
+      this.#init.held?.check() // [no-hold-no-restore]
       const error = await this.#adminCall(write, { partners })
       if (hasCode(error, 'TAKEN')) return void this.#conflicts.set(write, error)
       this.#conflicts.delete(write)
