@@ -37,7 +37,8 @@ test('a bad release spoils 10,000 actors and is rolled back; one command mends t
   await rollOut('bad')
   expect(await payAll(1)).toBe(ACCOUNTS)
   await rollOut('good')
-  const { code, out } = await mesh(`actors restore Account --at ${at} --yes --json`)
+  // By force, because the payroll has called the accounts, and stays.
+  const { code, out } = await mesh(`actors restore Account --at ${at} --force --yes --json`)
   expect([code, JSON.parse(out)]).toMatchObject([0, { changed: { count: ACCOUNTS }, failed: { count: 0 } }])
   expect(await net.call(0, 'Payroll', 'all', 'runs')).toBe((2 * ACCOUNTS) / AT_ONCE)
   const typo = await mesh(`actors restore Account/nobody --at ${at} --yes`)

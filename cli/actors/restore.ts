@@ -62,7 +62,7 @@ export const restoreCommand: CommandSpec = {
       "with --source: a file with its key (default: that of the peer's archive)",
     )
     command.option('--delete-created', 'delete the actors that were created after that time')
-    command.option('--force', 'also if that may undo only a part of a transaction')
+    command.option('--force', 'also if that may undo only a part of a call, a send or a transaction')
     command.option('--dry-run', 'only show what would change')
   },
   async run(run) {
@@ -107,7 +107,7 @@ async function restore(run: CommandRun, request: RestoreActorsRequest): Promise<
     if (run.io.isInteractive || !run.options().json) run.io.err(textOf(plan, { ...request, dryRun: true }))
     if (!request.force && plan.splitFrom.count + plan.unchecked.count > 0)
       throw new UsageError(
-        'that may undo only a part of some transactions, so nothing was changed. To restore all the same, add --force',
+        'that may undo only a part of some calls, sends or transactions, so nothing was changed. To restore all the same, add --force',
       )
     await confirm(
       run,
@@ -183,8 +183,11 @@ function textOf(result: RestoredActors, { type, dryRun, deleteCreated }: Restore
     isNone(result) ? '  no such actor, neither then nor now\n' : `  ${result.unchanged.count} unchanged\n`,
     line(result.sentAgain, `on their way at that time, and ${done('sent again')}`, send),
     line(result.stillUnderWay, 'on their way now, or dead letters (repeat this once they have ended)', send),
-    line(result.splitFrom, 'in transactions with them, but not restored (needs --force)'),
-    line(result.unchecked, 'with records that are gone, so their transactions are unknown (needs --force)'),
+    line(result.splitFrom, 'in calls, sends or transactions with them, but not restored (needs --force)'),
+    line(
+      result.unchecked,
+      'with records that are gone, so their calls, sends and transactions are unknown (needs --force)',
+    ),
     result.failed.count > 0 ? `  ${result.failed.count} failed:\n` : '',
     ...result.failed.first.map(({ name, why }) => wrap(printable(`${name}: ${why}`), '      ', '    ')),
   ].join('')

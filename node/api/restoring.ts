@@ -23,7 +23,7 @@ export interface RestoreActorsOptions {
   readonly deleteCreated?: boolean | undefined
   /** Changes nothing, and says what would change. It cannot foresee that a unique value is taken. */
   readonly dryRun?: boolean | undefined
-  /** Restores also if that may undo only a part of a transaction: see `splitFrom` and `unchecked` of a dry run. */
+  /** Restores also if that may undo only a part of a transaction, or one side of a call or a send between actors: see `splitFrom` and `unchecked` of a dry run. */
   readonly force?: boolean | undefined
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
 }
@@ -83,9 +83,9 @@ export interface RestoredActors {
   readonly sentAgain: Counted<SendBetween>
   /** They were waiting or dead letters when the restore began, and may take effect after it. Repeat it when they have ended. */
   readonly stillUnderWay: Counted<SendBetween>
-  /** Only in a dry run: the actors, as `<type>/<name>`, that would keep their part of a transaction which the restore undoes. */
+  /** Only in a dry run: the actors, as `<type>/<name>`, that would keep their part of a transaction, a call or a send which the restore undoes. */
   readonly splitFrom: Counted
-  /** Only in a dry run: their records since that moment are not all kept, so their transactions are unknown. */
+  /** Only in a dry run: their records since that moment are not all kept, so their transactions, calls and sends are unknown. */
   readonly unchecked: Counted
   /** A few fields of the first changed actors. */
   readonly examples: readonly RestoredField[]

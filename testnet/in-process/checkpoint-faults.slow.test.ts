@@ -374,7 +374,7 @@ test.each(['at its next checkpoint', 'while it hangs'])(
     const held = holdAt(2)
     const running = job.run(4).catch(({ code }) => code)
     await held.reached
-    const restoring = mesh.node.admin.actors.restore(Job, { at })
+    const restoring = mesh.node.admin.actors.restore(Job, { at, force: true }) // Its tally stays.
     await mesh.advance(when === 'while it hangs' ? '1 minute' : '1 second')
     held.goOn()
     expect([(await restoring).changed.count, await running]).toEqual([1, 'ACTOR_DIED'])

@@ -64,7 +64,8 @@ async function stage(peers: number, way: string, waitMs = 5 * MINUTE) {
       await meanwhile()
       await mesh.settle()
       await mesh.node.deleteActor(Order, 'one')
-      return () => actors.restore(Order, { at })
+      // By force, because the order may have charged its account, which stays.
+      return () => actors.restore(Order, { at, force: true })
     },
     async outcome(ms = MINUTE) {
       await mesh.advance(ms)

@@ -2,11 +2,17 @@
 
 import { expect, onTestFinished, test } from 'vitest'
 import type { RestoreActorsOptions } from '../../node/api/restoring.ts'
-import { Actor } from '../../node/index.ts'
+import { Actor, type Workflow } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
+/** A payment waits for this between its two halves. */
+let approval: Promise<void> | undefined
+
 class Account extends Actor<{ cents: number }> {
-  static readonly options = { idleMs: 1000, methods: { give: { transaction: true } } }
+  static readonly options = {
+    idleMs: 1000,
+    methods: { give: { transaction: true }, postInTransaction: { transaction: true }, cents: { read: true } },
+  }
   override state = { cents: 0 }
   put(cents: number) {
     this.state.cents += cents
@@ -15,6 +21,36 @@ class Account extends Actor<{ cents: number }> {
   async give(to: string, cents: number) {
     this.state.cents -= cents
     await this.context.actor(Account, to).put(cents)
+  }
+  post(to: string, cents: number) {
+    this.state.cents -= cents
+    void this.context.actor(Account, to).send.put(cents)
+  }
+  postInTransaction(to: string, cents: number) {
+    this.post(to, cents)
+  }
+  postWithNote(to: string, cents: number) {
+    Object.assign(this.state, { note: 'x'.repeat(300_000) })
+    this.post(to, cents)
+  }
+  async pay(to: string, cents: number) {
+    await this.context.actor(Account, to).put(cents)
+    await approval
+    this.state.cents -= cents
+  }
+  payInWorkflow(to: string, cents: number) {
+    this.state.cents -= cents
+    this.workflows.start('payment', this._payOut, to, cents)
+  }
+  async _payOut(flow: Workflow, to: string, cents: number) {
+    await flow.step('pay', () => this.context.actor(Account, to).put(cents))
+  }
+  async copy(from: string) {
+    this.state.cents = 1 + (await this.context.actor(Account, from).cents())
+    await this.context.kv.put('copied/from.a', from)
+  }
+  cents() {
+    return this.state.cents
   }
 }
 
@@ -92,6 +128,64 @@ test.each(Object.keys(TRANSFERS).flatMap((kind) => [1, 3].map((peers) => [kind, 
     expect(await cents()).toEqual([100, 100, 100, 100])
   },
 )
+
+test.each(['post', 'postInTransaction', 'postWithNote', 'pay', 'payInWorkflow'] as const)(
+  '[no-half-exchange]: one side of `%s` goes back only by force',
+  async (method) => {
+    const { mesh, account, at, restore, cents } = await stage(method === 'pay' ? 3 : 1)
+    const record = (await mesh.node.admin.actors.history('Account', 'a1')).records[0]!.record
+    await account('a1')[method]('b1', 30)
+    await mesh.advance('1s')
+    for (const isLater of [false, true]) {
+      if (isLater) await mesh.deploy()
+      if (isLater) await mesh.advance('1h')
+      await expect(restore({ at, prefix: 'a' })).rejects.toThrow(
+        /sends or transactions with Account\/b1,.*force/,
+      )
+      await expect(restore({ record, name: 'a1' })).rejects.toThrow('with Account/b1,')
+      expect(await restore({ at, name: 'b1', dryRun: true })).toMatchObject({
+        splitFrom: { first: ['Account/a1'] },
+        unchecked: { count: 0 },
+      })
+    }
+    const { undoAt } = await restore({ at })
+    expect(await cents()).toEqual([100, 100, 100, 100])
+    await restore({ at: undoAt })
+    await restore({ at, name: 'a1', force: true })
+    expect(await cents()).toEqual([100, 100, 130, 100])
+  },
+)
+
+test('[no-half-exchange]: a call that was half done at that time counts, and so does a sender of another type', async () => {
+  const { mesh, account, restore } = await stage(1)
+  const approved = Promise.withResolvers<void>()
+  approval = approved.promise
+  const paying = account('a1').pay('b1', 30)
+  await mesh.advance('2s')
+  const at = mesh.now
+  await mesh.advance('2s')
+  approved.resolve()
+  await paying
+  await mesh.actor(Teller, 'main').post('b2', 1)
+  await mesh.advance('1s')
+  await expect(restore({ at, name: 'a1' })).rejects.toThrow('with Account/b1,')
+  await expect(restore({ at, name: 'b2' })).rejects.toThrow('with Teller/main,')
+})
+
+test("[no-half-exchange]: earlier payments, reads, the key-value store and the app's sends need no force", async () => {
+  const { mesh, account, restore, cents } = await stage(1)
+  await account('a1').post('b1', 1)
+  await account('a1').pay('b2', 1)
+  await mesh.advance('1m')
+  const at = mesh.now
+  await mesh.advance('1m')
+  await account('a1').copy('b1')
+  for (const name of ['b1', 'b2']) await mesh.actor(Account, name).send.put(5)
+  await mesh.advance('1s')
+  await mesh.deploy()
+  for (const name of NAMES) await restore({ at, name })
+  expect(await cents()).toEqual([98, 100, 101, 101])
+})
 
 test('a transaction is found after a failover, among relaxed changes', async () => {
   const { mesh, account, at, restore } = await stage(3, Relaxed)

@@ -156,14 +156,15 @@ test('one actor gets its state from the backup, whatever happened to it since', 
   const file = join(tempDir(), 'mesh.backup')
   await node.admin.backup(file)
   await a.pay('2', 'b', 100)
-  await restoreOne(node, 'Account', 'a', { source: file })
+  await expect(restoreOne(node, 'Account', 'a', { source: file })).rejects.toThrow('with Account/b,')
+  await restoreOne(node, 'Account', 'a', { source: file, force: true })
   expect(await a.look()).toEqual({ balance: OPENING - 100, moves: ['1'] })
   expect((await historyOfRef(a)).records[0]).toMatchObject({ kind: 'restore', method: 'backup' })
   await node.deleteActor('Account', 'b')
-  await restoreOne(node, 'Account', 'b', { source: file })
+  await restoreOne(node, 'Account', 'b', { source: file, force: true })
   expect(await b.look()).toEqual({ balance: OPENING + 100, moves: [] })
   await node.deleteActor('Account', 'b', { keepName: true })
-  await restoreOne(node, 'Account', 'b', { source: file })
+  await restoreOne(node, 'Account', 'b', { source: file, force: true })
   expect(await b.look()).toMatchObject({ balance: OPENING + 100 })
   await expect(restoreOne(node, 'Account', 'c', { source: file })).rejects.toMatchObject({
     code: 'BAD_INPUT',

@@ -54,14 +54,13 @@ import { closedByRestore } from '../../connections/connection-table.ts'
 import { headIn } from '../../workflows/workflow-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
-import type { HistorySpan } from '../history/history-reader.ts'
 import type { PastParts } from '../parts.ts'
 import type { PastActor } from './backed-up-actors.ts'
 import { asBroughtBack, FailedSends, identityOf, isAwaited } from './failed-sends.ts'
 import { type ActorBlocks, inBatches, namesIn, type PastActorLookup, PastActors } from './past-actors.ts'
 import { PastSources, type RestoreSource, wholeMomentIn } from './past-sources.ts'
 import { scheduledWorkOf } from './scheduled-work.ts'
-import { SplitTransactions } from './split-transactions.ts'
+import { SplitTransactions, type UndoneSpan, withSections } from './split-transactions.ts'
 import { HeldWrites, isWithin } from './write-holds.ts'
 
 /** A plan up to this size stays in memory. For a larger plan, the moments are compared a second time during the writes. */
@@ -260,7 +259,7 @@ class Restore {
     if (neededOldKeys(registry).length > 0) roots.add('') // A record that 0.4 has encrypted names no method.
     const unlinkedRoots = isBeforeLinks(registry.version) ? roots : undefined
     if (options.dryRun || !options.force)
-      this.#transactions = new SplitTransactions(parts.history, present, after, unlinkedRoots)
+      this.#transactions = new SplitTransactions(parts, present, after, unlinkedRoots)
   }
 
   async run(): Promise<RestoredActors> {
@@ -297,7 +296,7 @@ class Restore {
     if (record === undefined) await this.#deadThen.addKept()
     for await (const batch of this.#batches()) {
       await this.#findSends(batch)
-      await this.#transactions?.add(batch.steps.flatMap((step) => this.#undoneBy(step, batch)))
+      if (this.#transactions) await this.#addUndone(this.#transactions, batch)
       for (const step of batch.steps) {
         if (dryRun || !this.#isWrite(step)) this.#count(step)
         if (!this.#isWrite(step) && step.kind !== 'unchanged') this.#staying.add(this.#target(step.name).key)
@@ -385,29 +384,47 @@ class Restore {
       : then
   }
 
-  /** The records that the step takes back, unless none of them can have a link. After a deletion, they can be those of two incarnations. */
-  #undoneBy(step: RestoreStep, batch: RestoreBatch): readonly Omit<HistorySpan, 'afterTime'>[] {
-    if (!this.#isWrite(step)) return []
-    const { key } = this.#target(step.name)
-    const readable = (found: PastActor | Error | undefined) => (found instanceof Error ? undefined : found)
-    const then = readable(batch.past.get(key))
-    const now = readable(batch.present.get(key))
-    const { past, present } = this.#init
-    // Another mesh has numbered its records for itself.
-    const isOwnPast =
-      (past.moment.registry?.meshId ?? present.moment.registry.meshId) === present.moment.registry.meshId
-    const afterRecord = isOwnPast ? then?.sequence : undefined
-    const hasAllLinks = isOwnPast && !isBeforeLinks(past.moment.registry?.version)
-    const spanOf = (last: PastActor, afterRecord?: number) => {
-      // A tombstone has forgotten its `lastLinked`.
-      const hasNoLink = hasAllLinks && !isTombstone(last) && last.taskQueue.lastLinked <= (afterRecord ?? 0)
-      return hasNoLink ? [] : [{ entry: last.entry, upTo: last.sequence, afterRecord }]
+  get #isOwnPast(): boolean {
+    const { meshId } = this.#init.present.moment.registry
+    return (this.#init.past.moment.registry?.meshId ?? meshId) === meshId
+  }
+
+  /** Shows `transactions` what the writes of the batch take back. */
+  async #addUndone(transactions: SplitTransactions, batch: RestoreBatch): Promise<void> {
+    const readable = (found: PastActorLookup) =>
+      found instanceof Error ? undefined : found && withSections(found)
+    const spans: UndoneSpan[] = []
+    for (const step of batch.steps.filter((each) => this.#isWrite(each))) {
+      const { key } = this.#target(step.name)
+      const [then, now] = [readable(batch.past.get(key)), readable(batch.present.get(key))]
+      if (now === undefined && !this.#isOwnPast) continue // This mesh has never had the actor.
+      transactions.addActor(then, now)
+      spans.push(...this.#recordsBetween(then, now))
     }
-    if (now !== undefined && now.entry.incarnation === then?.entry.incarnation)
-      return spanOf(now, afterRecord)
+    await transactions.add(spans)
+  }
+
+  /** The records from `then` to `now`, unless none of them can name another actor. After a deletion, they can be of two incarnations. */
+  #recordsBetween(then: PastActor | undefined, now: PastActor | undefined): readonly UndoneSpan[] {
+    const own = this.#isOwnPast ? then : undefined // Another mesh has numbered its records for itself.
+    const hasAllLinks = this.#isOwnPast && !isBeforeLinks(this.#init.past.moment.registry?.version)
+    const spanOf = (last: PastActor, first?: PastActor): readonly UndoneSpan[] => {
+      const [afterRecord, lastTask = 0] = [first?.sequence, first?.taskQueue.last]
+      // A tombstone has forgotten its task queue.
+      const hasNoLink = hasAllLinks && !isTombstone(last) && last.taskQueue.lastLinked <= (afterRecord ?? 0)
+      const hasNewTask = last.taskQueue.last !== lastTask || last.taskQueue.sections.hasUnread
+      const hasNoWrite = !isTombstone(last) && !hasNewTask && !(first && hasOpenWork(first))
+      if (hasNoLink && hasNoWrite) return []
+      return [
+        { entry: last.entry, upTo: last.sequence, afterRecord, lastTask: hasNoWrite ? Infinity : lastTask },
+      ]
+    }
+    if (now !== undefined && now.entry.incarnation === then?.entry.incarnation) return spanOf(now, own)
     return [
       ...(now ? spanOf(now) : []),
-      ...(isOwnPast && exists(then) ? [{ entry: then.entry, upTo: undefined, afterRecord }] : []),
+      ...(exists(own)
+        ? [{ entry: own.entry, upTo: undefined, afterRecord: own.sequence, lastTask: own.taskQueue.last }]
+        : []),
     ]
   }
 
@@ -424,8 +441,8 @@ class Restore {
       (count > NAMES_IN_ERROR ? ` and ${count - NAMES_IN_ERROR} more` : '')
     const why =
       splitFrom.count > 0
-        ? `would undo only a part of the transactions with ${named(splitFrom)}, which would keep their newer states. Include those of this type (new ones need --delete-created), or set them right afterwards`
-        : `may undo only a part of some transactions: the mesh no longer knows all that has changed ${named(unchecked)} since then. Check that no transaction has joined them with other actors`
+        ? `would undo only a part of the calls, sends or transactions with ${named(splitFrom)}, which would keep their newer states. Include those of this type (new ones need --delete-created), or set them right afterwards`
+        : `may undo only a part of some calls, sends or transactions: the mesh no longer knows all that has changed ${named(unchecked)} since then. Check that none of those has joined them with other actors`
     throw new MeshError(
       'BAD_INPUT',
       `restoring ${type} ${why}. Nothing was changed. To restore all the same, add --force, or { force: true }`,
@@ -616,6 +633,10 @@ class Restore {
 }
 
 const isBeforeLinks = (version = FIRST_VERSION): boolean => version === FIRST_VERSION
+
+/** Whether a call or a step of the actor may write to others under a task number that it has already. */
+const hasOpenWork = ({ taskQueue: { callCount, sections, prepared } }: PastActor): boolean =>
+  callCount > 0 || prepared !== undefined || sections.hasUnread || sections.openNumbers.length > 0
 
 const UNANSWERED: ReadonlySet<string> = new Set(['CALL_TIMEOUT', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'])
 

@@ -119,10 +119,14 @@ export class HistoryReader {
   }
 
   /**
-   * Gives `take` the labels of the changes in the span. Resolves with `gone` if some of its records are gone or out of reach, and with
+   * Gives `take` the labels and callers of the changes in the span, and `visit` its records. Resolves with `gone` if some of its records are gone or out of reach, and with
    * `life` if the actor was created within it.
    */
-  async labels(span: HistorySpan, take: (label: string) => void): Promise<'whole' | 'life' | 'gone'> {
+  async labels(
+    span: HistorySpan,
+    take: (label: string, caller: CallerId | null) => void,
+    visit?: (line: HistoryLine) => void,
+  ): Promise<'whole' | 'life' | 'gone'> {
     const { entry, upTo, afterRecord, afterTime } = span
     const first = (afterRecord ?? 0) + 1
     let before = upTo === undefined ? NO_BOUND : upTo + 1
@@ -130,12 +134,14 @@ export class HistoryReader {
     for (; before > first; limit = Math.min(4 * limit, MAX_LIMIT)) {
       const { found } = await this.#read(entry, before, Math.min(limit, before - first))
       if (found.length === 0) return 'gone'
-      for (const { sequence, at, method, folded } of found) {
+      for (const line of found) {
+        const { sequence, at, method, caller, folded } = line
         if (before <= first) break
         if (before !== NO_BOUND && sequence !== before - 1) return 'gone'
         if (this.#timeOf(at) <= afterTime) return 'whole'
-        for (const [each, label] of folded.length > 0 ? folded : [[sequence, method] as const])
-          if (each >= first) take(label)
+        visit?.(line)
+        for (const [each, label, by] of folded.length > 0 ? folded : [[sequence, method, caller] as const])
+          if (each >= first) take(label, by)
         before = Math.min(sequence, folded[0]?.[0] ?? sequence)
       }
     }

@@ -8,11 +8,13 @@ import {
   type BlockEntry,
   beginsFragment,
   decodeDelta,
+  decodeSnapshot,
   type FoldedChange,
   type RecordHead,
   type RecordKind,
 } from '../../../../checkpoint/records/records.ts'
 import type { ReadableJournal } from './journal-copies.ts'
+import { type OutgoingWrite, outgoingWritesIn } from './outgoing-writes.ts'
 
 /** Asks for the records of one incarnation, through all its owners. */
 export interface HistoryRequest {
@@ -44,6 +46,8 @@ export interface HistoryLine {
   readonly method: string
   /** Null if there was no call, or if the caller cannot be read here. */
   readonly caller: CallerId | null
+  /** Those that a delta adds, or that a snapshot has not finished. Undefined if the body cannot be read here. */
+  readonly writes: readonly OutgoingWrite[] | undefined
   /** The changes that a snapshot contains, including its own. */
   readonly folded: readonly FoldedChange[]
   readonly base?: Base | undefined
@@ -132,22 +136,27 @@ function lineOf(entry: BlockEntry, bytes: number, block: Uint8Array, blockNumber
     at,
     bytes,
     isOmitted: isOmitted(entry),
+    ...detailsOf(entry, block),
     ...(tags?.base && { base: tags.base }),
   }
   if (typeof note === 'string' || kind === 'delta')
-    return { ...common, method: String(note ?? ''), caller: callerOf(entry, block), folded: [] }
+    return { ...common, method: String(note ?? ''), folded: [] }
   const folded = note ?? []
   const own = folded.find(([each]) => each === sequence)
   return { ...common, method: own?.[1] ?? '', caller: own?.[2] ?? null, folded }
 }
 
-/** The caller of a delta is in its body. Null for a record of several parts, which are not joined just to find the caller. */
-function callerOf(entry: BlockEntry, block: Uint8Array): CallerId | null {
-  if (entry.parts > 1) return null
+/** What only the body of a record has. Nothing for a record of several parts, which are not joined just for a listing. */
+function detailsOf(entry: BlockEntry, block: Uint8Array): Pick<HistoryLine, 'caller' | 'writes'> {
+  const unknown = { caller: null, writes: undefined }
+  if (entry.parts > 1) return unknown
+  const body = block.subarray(entry.offset, entry.offset + entry.length)
   try {
-    const { calls } = decodeDelta(block.subarray(entry.offset, entry.offset + entry.length))
-    return calls[0]?.caller ?? null
+    if (entry.kind !== 'delta')
+      return { caller: null, writes: outgoingWritesIn(decodeSnapshot(body).taskQueue?.[1] ?? []) }
+    const { calls, taskQueue } = decodeDelta(body)
+    return { caller: calls[0]?.caller ?? null, writes: outgoingWritesIn(taskQueue) }
   } catch {
-    return null
+    return unknown
   }
 }
