@@ -217,6 +217,21 @@ test('an actor that a transaction has created has to go too', async () => {
   expect(await restore({ at, deleteCreated: true })).toMatchObject({ changed: { first: ['a1'] } })
 })
 
+test.each(['give', 'post'] as const)(
+  'money that `%s` has passed through an actor which was created and deleted since is followed',
+  async (method) => {
+    const { mesh, account, at, restore, cents } = await stage(1)
+    await account('a1')[method]('a-escrow', 5)
+    await mesh.advance('1s')
+    await account('a-escrow')[method]('b1', 5)
+    await mesh.advance('1s')
+    await mesh.node.deleteActor('Account', 'a-escrow')
+    await expect(restore({ at, prefix: 'a' })).rejects.toThrow('transactions with Account/b1,')
+    await restore({ at })
+    expect(await cents()).toEqual([100, 100, 100, 100])
+  },
+)
+
 test('an actor that was deleted after its transaction does not come back alone', async () => {
   const { mesh, account, at, restore } = await stage(1)
   await account('a1').give('b1', 5)

@@ -236,6 +236,10 @@ class Restore {
   readonly #failed = new Set<string>()
   /** The actors of the range that keep their present states. */
   readonly #staying = new Set<ActorKey>()
+  /** The actors that have their earlier states afterwards, or are deleted. Filled only for `#transactions`. */
+  readonly #goingBack = new Set<ActorKey>()
+  /** The records of the actors that exist at neither moment. Filled only for `#transactions`. */
+  readonly #shortLived = new Map<ActorKey, readonly UndoneSpan[]>()
   /** Undefined in a forced restore, which does not look for split transactions. */
   readonly #transactions: SplitTransactions | undefined
   #firstError: unknown
@@ -394,6 +398,13 @@ class Restore {
     const readable = (found: PastActorLookup) =>
       found instanceof Error ? undefined : found && withSections(found)
     const spans: UndoneSpan[] = []
+    for (const step of batch.steps)
+      if (this.#isWrite(step) || step.kind === 'unchanged') this.#goingBack.add(this.#target(step.name).key)
+    for (const [key, now] of batch.present) {
+      const then = batch.past.get(key)
+      if (now instanceof Error || then instanceof Error || !now?.absence || exists(then)) continue
+      this.#shortLived.set(key, this.#recordsBetween(readable(then), readable(now)))
+    }
     for (const step of batch.steps.filter((each) => this.#isWrite(each))) {
       const { key } = this.#target(step.name)
       const [then, now] = [readable(batch.past.get(key)), readable(batch.present.get(key))]
@@ -428,12 +439,26 @@ class Restore {
     ]
   }
 
+  /**
+   * The actors that keep their part of what the restore undoes. One that was created and deleted since keeps nothing, but may have
+   * passed money on. So the search goes on in its records. If even its tombstone is gone, it counts as staying.
+   */
+  async #splitFrom(transactions: SplitTransactions): Promise<readonly ActorKey[]> {
+    for (;;) {
+      const others = await transactions.others((actor) => this.#goingBack.has(actor))
+      const shortLived = others.filter((actor) => this.#shortLived.has(actor))
+      if (shortLived.length === 0) return others
+      for (const actor of shortLived) this.#goingBack.add(actor)
+      await transactions.add(shortLived.flatMap((actor) => this.#shortLived.get(actor)!))
+    }
+  }
+
   /** Throws BAD_INPUT, unless this is a dry run [no-half-transaction]. */
   async #checkTransactions(): Promise<void> {
-    const { type, span, options } = this.#init
+    const { type, options } = this.#init
     const { splitFrom, unchecked } = this.#tallies
-    const goesBack = (actor: ActorKey): boolean => isWithin(span, actor) && !this.#staying.has(actor)
-    for (const actor of (await this.#transactions?.others(goesBack)) ?? []) splitFrom.add(actor)
+    for (const actor of this.#transactions ? await this.#splitFrom(this.#transactions) : [])
+      splitFrom.add(actor)
     for (const actor of this.#transactions?.unchecked ?? []) unchecked.add(nameOfActor(actor))
     if (options.dryRun || splitFrom.count + unchecked.count === 0) return
     const named = ({ count, first }: NameCounter): string =>
