@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
 import type { RestoredActors } from '../node/api/restoring.ts'
-import { HOLD_WRITES } from '../node/modules/past/backup/write-holds.ts'
 import type { Runtime } from '../node/runtime.ts'
 import { sweep } from '../test/sweep.ts'
 import { EPOCH, nameOf } from '../testnet/in-process/mesh.ts'
@@ -224,7 +223,7 @@ async function bankWithSlowHost() {
   const host = { isSlow: false }
   const ask = driver.ask.bind(driver)
   vi.spyOn(driver, 'ask').mockImplementation(async (peer, request, body, timeoutMs) => {
-    if (!host.isSlow || peer !== nameOf(2) || request.kind !== HOLD_WRITES.kind)
+    if (!host.isSlow || peer !== nameOf(2) || request.kind !== 'holdWrites')
       return ask(peer, request, body, timeoutMs)
     await new Promise<void>((resolve) => bank.mesh.clock.set(timeoutMs, resolve))
     throw new Error('does not answer')
