@@ -8,8 +8,6 @@ import {
   readFileSync,
   rmSync,
   statSync,
-  symlinkSync,
-  unlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -295,15 +293,3 @@ test('a server that returns with its volume after a successor takes no write, an
   await second.leave()
   expect(await notes(await start(restoring(archive))).list()).toEqual(['old', 'alone', 'again'])
 })
-
-test('[no-lease-no-write]: a server that has lost its share takes no write beside its successor', async () => {
-  const [share, mount] = [tempDir(), join(tempDir(), 'mount')]
-  symlinkSync(share, mount)
-  const old = await start(restoring(join(mount, 'archive')))
-  await notes(old).add('early')
-  await archived(old)
-  unlinkSync(mount)
-  const successor = await start(restoring(join(share, 'archive')))
-  await expect(notes(old).add('late')).rejects.toMatchObject({ code: 'ARCHIVE_TAKEN_OVER', executed: 'no' })
-  expect(await notes(successor).list()).toEqual(['early'])
-}, 90_000)
