@@ -13,6 +13,7 @@ import type { TaskQueue, TaskQueueChange } from '../../../../checkpoint/records/
 import { setTo } from '../../../kernel/task-queue/alarms.ts'
 import { CONNECTION_SECTION } from '../../connections/connection-table.ts'
 import {
+  isOpen,
   removeWorkflow,
   storeHead,
   storeSteps,
@@ -47,7 +48,7 @@ export function scheduledWorkOf(taskQueue: TaskQueue, now: number): readonly Tas
 
 function isStillAsleep({ head, steps }: WorkflowEntry, now: number): boolean {
   if (head.failure !== undefined || head.isCancelled) return false
-  const open = [...steps.values()].filter(({ end }) => end === undefined)
+  const open = [...steps.values()].filter(isOpen)
   return open.length > 0 && open.every(({ kind, dueAt = 0 }) => kind === 'sleep' && dueAt > now)
 }
 
