@@ -130,10 +130,10 @@ test('[same-interval-keeps-time]: intervals that a method sets again keep their 
 
 test('a stored calendar that would be refused today goes on, also if onActivate sets it again', async () => {
   const plan: Plan = (schedule) => schedule.cron('0 10 * * *', { timeZone: 'BST' }, 'run')
+  const { mesh, job } = await stage(plan)
   // An earlier release took each zone that Intl knows.
   const lenient = vi.spyOn(temporal().Now, 'zonedDateTimeISO').mockReturnValue(undefined as never)
   onTestFinished(() => lenient.mockRestore())
-  const { mesh, job } = await stage(plan)
   await job.look()
   lenient.mockRestore()
   await mesh.crash(mesh.hostOf(job))
