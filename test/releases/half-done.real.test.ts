@@ -4,7 +4,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Code } from './half-done/app.ts'
 import type { Setup } from './half-done/peer.ts'
 import { PeerProcess } from './half-done/peer-process.ts'
@@ -53,7 +53,9 @@ test.each(['0.7', '0.6'] as const)(
     await old.kill()
 
     const upgraded = await start('present', stopsOf(pieces.map(({ name }) => ({ name, point: 'before' }))))
-    expect(await upgraded.at('node.admin.upgrade.finalize')).toMatchObject({ isRaised: true })
+    // Just after its start, the peer may not have confirmed its release yet.
+    const finalized = await vi.waitFor(() => upgraded.at('node.admin.upgrade.finalize'), 30_000)
+    expect(finalized).toMatchObject({ isRaised: true })
     await upgraded.kill()
 
     const peer = await start('present', {})
