@@ -83,7 +83,7 @@ export class Quota {
   }
 
   /** `hasLapsed` is asked at each write, because a process that was frozen may run a call before any timer. */
-  followLease(isSuperseded: boolean, hasLapsed: () => boolean): void {
+  supersede(isSuperseded: boolean, hasLapsed = (): boolean => false): void {
     this.#isSuperseded = isSuperseded
     this.#hasLapsed = hasLapsed
     if (this.isReadOnly === this.#wasReadOnly) return

@@ -110,7 +110,7 @@ export class Ownership {
     const isFound = this.#standing === 'superseded' || hasLaterTimeline() === true
     // The registry's flag counts only while some peer has an archive: without one, this mesh competes with no other.
     const hasArchive = isSuperseded && peers!.values().some(({ canArchive }) => canArchive)
-    mesh.quota.followLease(isFound || hasArchive, this.#hasLapsed) // [superseded-mesh-takes-no-writes]
+    mesh.quota.supersede(isFound || hasArchive, this.#hasLapsed) // [superseded-mesh-takes-no-writes]
     if (objects && mesh.admitted && !this.#isRunning) void outside(() => this.#run())
     const isRegained = this.#standing === 'owner' && hasLaterTimeline() === false
     if (this.#isRecording || !(isSuperseded ? isRegained : isFound) || !isArchiver()) return
