@@ -270,7 +270,8 @@ export class Ownership {
     const { mesh, clock, archiver } = this.#init
     const peer = archiver()
     if (peer === undefined || mesh.registry!.version < LAWS_VERSION) return // [write-by-mesh-version]
-    const [now, wall] = [clock.now(), clock.wall()]
+    const now = clock.now()
+    const wall = clock.wall()
     const ageMs = Math.max(0, LEASE_MS - (await mesh.ask(peer, LEASE_LEFT, true, RENEW_MS / 2)))
     this.#confirm({ now: now - ageMs, wall: wall - ageMs })
   }

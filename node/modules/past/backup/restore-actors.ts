@@ -407,7 +407,8 @@ class Restore {
     }
     for (const step of batch.steps.filter((each) => this.#isWrite(each))) {
       const { key } = this.#target(step.name)
-      const [then, now] = [readable(batch.past.get(key)), readable(batch.present.get(key))]
+      const then = readable(batch.past.get(key))
+      const now = readable(batch.present.get(key))
       if (now === undefined && !this.#isOwnPast) continue // This mesh has never had the actor.
       transactions.addActor(then, now)
       spans.push(...this.#recordsBetween(then, now))
@@ -420,7 +421,8 @@ class Restore {
     const own = this.#isOwnPast ? then : undefined // Another mesh has numbered its records for itself.
     const hasAllLinks = this.#isOwnPast && !isBeforeLinks(this.#init.past.moment.registry?.version)
     const spanOf = (last: PastActor, first?: PastActor): readonly UndoneSpan[] => {
-      const [afterRecord, lastTask = 0] = [first?.sequence, first?.taskQueue.last]
+      const afterRecord = first?.sequence
+      const lastTask = first?.taskQueue.last ?? 0
       // A tombstone has forgotten its task queue.
       const hasNoLink = hasAllLinks && !isTombstone(last) && last.taskQueue.lastLinked <= (afterRecord ?? 0)
       const hasNewTask = last.taskQueue.last !== lastTask || last.taskQueue.sections.hasUnread
