@@ -10,15 +10,20 @@ import type { Problem } from './protocol.ts'
 /** A peer knows within about three seconds. */
 const NOTICE_MS = 3500
 
+/** What a write waits for when it has begun. */
+const begun = vi.fn((): void | Promise<void> => {})
+
 class Counter extends Actor {
   static readonly options: ActorOptions = {
     methods: { get: { read: true }, addToBoth: { transaction: true } },
   }
   override state = { count: 0 }
-  add() {
+  async add() {
+    await begun()
     return ++this.state.count
   }
   async addToBoth(other: string): Promise<number> {
+    await begun()
     await this.context.actor(Counter, other).add()
     return ++this.state.count
   }
@@ -91,28 +96,35 @@ describe.each([0, 1, 2])('[cut-off-peer-lets-go] at peer %i', (peer) => {
     expect((await post('new/add')).body).toBe(1)
   })
 
-  test('a call that a host may have got is in doubt, and its repeat takes effect once', async () => {
+  test.each([
+    { method: 'add', counts: [2, 1] },
+    { method: 'addToBoth', counts: [2, 2] },
+  ])('$method at its host is in doubt, and its repeat takes effect once', async ({ method, counts }) => {
     const { mesh, gatewayAt } = await meshWithGateways()
     const own = await counterOn(mesh, peer)
     const remote = await counterOn(mesh, other)
-    const calls = (at: number) => {
-      const { post } = gatewayAt(at)
-      return Promise.all([
-        post(`${own}/add`, { 'idempotency-key': 'a' }),
-        post(`${own}/addToBoth`, { 'idempotency-key': 'b' }, remote),
-      ])
-    }
+    const args = method === 'add' ? [] : [remote]
+    const call = (at: number) => gatewayAt(at).post(`${own}/${method}`, { 'idempotency-key': 'a' }, ...args)
+    // A gateway paces its requests in real time, so only the method can tell that the call has arrived.
+    const arrived = Promise.withResolvers<void>()
+    const cut = Promise.withResolvers<void>()
+    begun.mockImplementationOnce(() => {
+      arrived.resolve()
+      return cut.promise
+    })
+    const answering = call(peer)
+    await arrived.promise
     const parted = mesh.partition(peer)
-    for (const answer of await calls(peer)) {
-      expect(answer).toMatchObject(refused('unknown'))
-      expect(answer.headers.get('mesh-executed')).toBeNull()
-      expect(answer.tookMs).toBeLessThan(NOTICE_MS)
-    }
+    cut.resolve()
+    const answer = await answering
+    expect(answer).toMatchObject(refused('unknown'))
+    expect(answer.headers.get('mesh-executed')).toBeNull()
+    expect(answer.tookMs).toBeLessThan(NOTICE_MS)
     await parted
-    expect(await calls(other)).toMatchObject([{ status: 200 }, { status: 200 }])
+    expect(await call(other)).toMatchObject({ status: 200 })
     await mesh.heal()
     await mesh.advance('1 minute')
-    expect([await mesh.actor(Counter, own).get(), await mesh.actor(Counter, remote).get()]).toEqual([3, 2])
+    expect([await mesh.actor(Counter, own).get(), await mesh.actor(Counter, remote).get()]).toEqual(counts)
   })
 
   test('[refused-call-never-runs]: a call that waits for its first host is refused', async () => {
