@@ -5,6 +5,7 @@ import { ACTORS, expectCleanStop, GATEWAY, start } from './test-support/http-nod
 
 test.each([
   ['SIGTERM', []],
+  ['SIGTERM', ['--processes', '2']],
   ['mesh leave', []],
   ['mesh leave', ['--processes', '2']],
 ] as const)('at %s %j, each request is answered or finds the port closed', expectCleanStop)

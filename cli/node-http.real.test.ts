@@ -1,7 +1,7 @@
 // `mesh node --http` as a real process.
 
 import { expect, test } from 'vitest'
-import { ACTORS, expectCleanStop, GATEWAY, start } from './test-support/http-node.ts'
+import { ACTORS, GATEWAY, start } from './test-support/http-node.ts'
 import { cli } from './test-support/run-cli.ts'
 
 test('it serves the gateway of its module, with a PublicError from a worker, and stops with an open stream', async () => {
@@ -13,9 +13,6 @@ test('it serves the gateway of its module, with a PublicError from a worker, and
   expect(await events.text()).toMatch(/"shut".*UNAVAILABLE/s)
   expect((await ended).code).toBe(0)
 })
-
-test('at SIGTERM, each request to two processes is answered or finds the port closed', () =>
-  expectCleanStop('SIGTERM', ['--processes', '2']))
 
 test('it says what is missing', async () => {
   expect((await start(ACTORS).ended).printed).toContain('describes no gateway')

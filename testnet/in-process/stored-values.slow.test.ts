@@ -191,6 +191,43 @@ describe("[unmarked-value-follows-state]: a connection's data", () => {
     expect(await chargedInTheEnd()).toEqual([2000])
   })
 
+  describe('[ignored-value-is-not-converted]', () => {
+    const IGNORING = raised((work: StoredWork) => work)
+
+    test('closes the connection, and its onDisconnect can be retried', async () => {
+      const { mesh, connect, deploy, chargedInTheEnd } = await stage()
+      const socket = await connect()
+      const { deadLetters } = mesh.node.admin
+      const retryAll = async () => deadLetters.retry((await deadLetters.list()).map(({ id }) => id))
+      await deploy(100, IGNORING)
+      expect(await socket.ended).toMatchObject({ code: 1012 })
+      for (let round = 0; round < 2; round++) {
+        if (round > 0) await retryAll()
+        expect(await chargedInTheEnd()).toEqual([])
+        expect(await deadLetters.list()).toMatchObject([
+          { name: 'ada', method: '#onDisconnect', cause: expect.stringContaining("return 'unchanged'") },
+        ])
+      }
+      await deploy(100, CENTS)
+      await retryAll()
+      expect([await chargedInTheEnd(), await deadLetters.list()]).toEqual([[2000], []])
+    })
+
+    test.each([
+      ['says so', (work: StoredWork) => (work.method === 'setData' ? 'unchanged' : work), 20],
+      ['reads it', (work: StoredWork) => (work.args[0] > 100 ? times(100)(work) : work), 20],
+      ['replaces it', (work: StoredWork) => ({ ...work, args: [7] }), 7],
+      ['assigns it', (work: StoredWork) => Object.assign(work.args, [7]) && work, 7],
+    ])('the connection stays if the function %s', async (_, entry, data) => {
+      const { mesh, connect, deploy, chargedInTheEnd } = await stage()
+      const socket = await connect()
+      await deploy(100, raised(entry))
+      expect(await chargedInTheEnd()).toEqual([])
+      socket.close()
+      expect([await chargedInTheEnd(), await mesh.node.admin.deadLetters.list()]).toEqual([[data], []])
+    })
+  })
+
   test('holds its actor until the class has the entry', async () => {
     const { mesh, connect, deploy, chargedInTheEnd } = await stage()
     const socket = await connect()

@@ -31,6 +31,7 @@ test('[write-by-mesh-version]: until the mesh is finalized, a downgrade fails fo
     value: encode(20),
     version: undefined,
     replaced: () => expect.fail(),
+    setAside: () => expect.fail(),
   }
   expect(() => markedValues([value], { info: classOf(1), from: 1, to: 0, meshVersion: 2 })).toThrow(
     'finalized',

@@ -13,7 +13,7 @@
 // - [outdated-answer-fails-rerun] A run fails before its first line if its trail has an answer of `once` from a version that may
 //   mean something else.
 
-import { decode, decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { decode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { SectionValue } from '../../../checkpoint/records/sections.ts'
 import type { CallEntry, TaskQueue, TaskQueueChange } from '../../../checkpoint/records/task-queue.ts'
@@ -24,7 +24,7 @@ import { ONCE } from '../call/trail-memory.ts'
 import { errorFrame } from '../messages/frames.ts'
 import { hasOwnData } from '../messages/remote-error.ts'
 import { meansTheSame } from '../type/releases.ts'
-import { argumentsFor, needsConversion, UNDEFINED, UnfitWork } from '../type/stored-work.ts'
+import { IgnoredValue, needsConversion, UNDEFINED, UnfitWork, valueFor } from '../type/stored-work.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { UnfitState } from './migration.ts'
 
@@ -46,22 +46,25 @@ function markFor({ info, from, to }: VersionChange): number | undefined {
   return needsConversion(info, to) ? info.workVersion : undefined
 }
 
-/** The changes that bring `values` to the version of the class, if the state has had `stateVersion`. Throws UnfitState. */
+/**
+ * The changes that bring `values` to the version of the class, if the state has had `stateVersion`. Throws UnfitState, also for a
+ * value that `migrateWork` ignores, unless `meshVersion` allows the mark with which that value is set aside.
+ */
 export function convertedValues(
   info: TypeInfo,
   values: readonly SectionValue[],
   stateVersion: number,
   makeRef: MakeRef,
+  meshVersion = FIRST_VERSION,
 ): TaskQueueChange[] {
-  return values.flatMap(({ what, method, value, version, replaced }) => {
+  return values.flatMap(({ what, method, value, version, replaced, setAside }) => {
     const from = version ?? stateVersion
     if (!needsConversion(info, from) || isUndefined(value))
       return version === undefined ? [] : [replaced(value)]
     try {
-      const args = encodeUser([decodeUser(value, makeRef)], 'arguments')
-      const converted = argumentsFor(info, { method, args, version: from }, makeRef)
-      return [replaced(encodeUser((decodeUser(converted, makeRef) as unknown[])[0], what))]
+      return [replaced(valueFor(info, { method, value, version: from }, makeRef))]
     } catch (error) {
+      if (error instanceof IgnoredValue && meshVersion >= LAWS_VERSION) return [setAside(from)]
       throw error instanceof UnfitWork
         ? new UnfitState(`${what} cannot be converted: ${error.message}`)
         : error

@@ -95,6 +95,9 @@ export const LOCK = '#lock'
 /** Gets the report with all participants, and makes the actor the primary of the app's transaction, which stores the decision. */
 export const COMMIT = '#commit'
 
+/** `[entry]`: the retry of the dead letter that a connection's `onDisconnect` has left. The module of connections has the method. */
+export const REPEAT_DISCONNECT = '#onDisconnect'
+
 /** One step of the commit protocol. */
 export const STEP = '#step'
 

@@ -8,6 +8,9 @@
 //   that version needs no conversion.
 // - [undeclared-work-waits] Work with arguments or results of another version runs only after `migrateWork` has converted
 //   them. Until then the work stays where it is, keeps its number, and uses up no attempt.
+// - [ignored-value-is-not-converted] A connection's `data` belongs to no method of the class, so a function that lists those
+//   methods passes it through without having decided anything. Such a value counts as converted only if each function has read
+//   it, has replaced it, or has returned 'unchanged'.
 // - [references-know-their-version] A reference may lie in a state for years before it creates its actor. So the arguments for
 //   the constructor carry a version of their own, and the host that makes the object converts them, or fails the call.
 
@@ -33,6 +36,9 @@ export class UnfitWork extends MeshError<typeof UNFIT_WORK> {
     super(UNFIT_WORK, message)
   }
 }
+
+/** A function of `migrateWork` has passed over a value [ignored-value-is-not-converted]. */
+export class IgnoredValue extends UnfitWork {}
 
 /** What a conversion needs to know of a class. */
 export interface WorkReader {
@@ -83,6 +89,48 @@ export function argumentsFor(
   if (!needsConversion(reader, version) || !hasArguments(args)) return args
   return converted(reader, { method, args, results: new Map() }, version, makeRef).args
 }
+
+/** Converts a value that `migrateWork` gets as the only argument of `method`. Throws IgnoredValue, or another UnfitWork. */
+export function valueFor(
+  reader: WorkReader,
+  {
+    method,
+    value,
+    version,
+  }: { readonly method: string; readonly value: Uint8Array; readonly version: number },
+  makeRef: MakeRef,
+): Uint8Array {
+  if (!needsConversion(reader, version)) return value
+  const args = encodeUser([decodeUser(value, makeRef)], 'arguments').slice()
+  const work = converted(reader, { method, args, results: new Map() }, version, makeRef, mustHandle)
+  return encodeUser((decodeUser(work.args, makeRef) as unknown[])[0], 'arguments')
+}
+
+type Migration = (work: StoredWork) => StoredWork | typeof UNCHANGED
+
+/** The same function, which throws IgnoredValue if it has neither read nor replaced the first argument. */
+const mustHandle =
+  (migration: Migration, name: string): Migration =>
+  (work) => {
+    const { args, method } = work
+    let [value] = args
+    let isHandled = false
+    Object.defineProperty(args, 0, {
+      get() {
+        isHandled = true
+        return value
+      },
+      set(next) {
+        isHandled = true
+        value = next
+      },
+    })
+    const result = migration(work)
+    if (result === UNCHANGED || isHandled || result?.args !== args || args.length === 0) return result
+    throw new IgnoredValue(
+      `${name} has ignored the argument of ${method}, which may mean something else now. Deploy one that converts it, or that begins with: if (work.method === '${method}') return 'unchanged'`,
+    )
+  }
 
 /** The arguments of a constructor, with their version if the maker of the reference had the class. */
 type VersionedInit = Pick<StoredCall, 'args' | 'version'>
@@ -138,6 +186,7 @@ export function converted(
   stored: EncodedWork,
   from: number,
   makeRef: MakeRef,
+  checked = (migration: Migration, _name: string): Migration => migration,
 ): EncodedWork {
   const { method } = stored
   const what = `work for ${name}.${method} has the arguments or results of version ${from}`
@@ -148,9 +197,12 @@ export function converted(
       throw new UnfitWork(
         `${what}, but the class has version ${version}. Deploy it with static migrateWork = { ${at}: 'unchanged' } if they mean the same, or else with { ${at}: (work) => … }, which converts them`,
       )
+    if (typeof entry !== 'function') continue
     try {
-      if (typeof entry === 'function') work = encoded(entry(decoded(work, makeRef)), stored)
+      const result = checked(entry as Migration, `${name}.migrateWork[${at}]`)(decoded(work, makeRef))
+      if (result !== UNCHANGED) work = encoded(result, stored)
     } catch (error) {
+      if (error instanceof IgnoredValue) throw error
       throw new UnfitWork(
         `${what}, and ${name}.migrateWork[${at}] failed for them: ${reasonOf(error)}. Deploy one that handles them`,
       )

@@ -20,7 +20,10 @@ export interface ConnectionEntry {
   readonly id: string
   readonly user: Uint8Array
   readonly data?: Uint8Array | undefined
-  /** The version of the class that has set `data`, from a downgrade until the next start. From mesh version 3 on. */
+  /**
+   * The version of the class that has set `data`: from a downgrade until the next start, and in a connection that was closed
+   * because `migrateWork` has ignored its data (outdated-data.ts). From mesh version 3 on.
+   */
   readonly version?: number | undefined
   /** The actor has closed the connection, whose `onDisconnect` has not run yet. */
   readonly end?: CloseReason | undefined
@@ -31,16 +34,19 @@ export type ConnectionChange =
   | { readonly kind: 'remove'; readonly id: string }
   | { readonly kind: 'clear' }
 
+/** The method as whose argument `migrateWork` gets the `data` of a connection. */
+export const SET_DATA = 'setData'
+
+export const readEntry = object<ConnectionEntry>({
+  id: text(),
+  user: bytes,
+  data: optional(bytes),
+  version: optional(count),
+  end: optional(closeReason),
+})
+
 const readChange = variants<ConnectionChange, 'kind'>('kind', {
-  put: {
-    entry: object<ConnectionEntry>({
-      id: text(),
-      user: bytes,
-      data: optional(bytes),
-      version: optional(count),
-      end: optional(closeReason),
-    }),
-  },
+  put: { entry: readEntry },
   remove: { id: text() },
   clear: {},
 })
@@ -86,7 +92,16 @@ export class ConnectionTable implements Section {
       if (entry.data === undefined) return []
       const replaced: SectionValue['replaced'] = (data, mark) =>
         recorded({ kind: 'put', entry: { ...entry, data, ...(mark !== undefined && { version: mark }) } })
-      return { what: 'the data of a connection', method: 'setData', value: entry.data, version, replaced }
+      const setAside: SectionValue['setAside'] = (mark) =>
+        recorded({ kind: 'put', entry: { ...entry, version: mark, end: entry.end ?? CLOSED.outdated } })
+      return {
+        what: 'the data of a connection',
+        method: SET_DATA,
+        value: entry.data,
+        version,
+        replaced,
+        setAside,
+      }
     })
   }
 

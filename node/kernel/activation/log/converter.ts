@@ -288,7 +288,10 @@ export class Converter {
   #convertedValues(log: ActorLog): readonly TaskQueueChange[] {
     const values = log.taskQueue.sections.appValues()
     if (values.length === 0) return []
-    return this.#asStart(() => convertedValues(this.#info, values, log.version, this.#services.makeRef))
+    const { makeRef, taskQueue } = this.#services
+    return this.#asStart(() =>
+      convertedValues(this.#info, values, log.version, makeRef, taskQueue.workVersion()),
+    )
   }
 
   #versionChange({ version }: ActorLog, to: number): VersionChange {
