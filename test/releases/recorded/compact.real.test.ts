@@ -1,12 +1,12 @@
-// What the last release has stored opens under the present code, at each mesh version. Encrypted data also passes through all code
-// for plain data. thorough.night.test.ts has the whole matrix, with the earlier releases.
+// What the last release has stored opens under the present code. Encrypted data also passes through all code for plain data.
+// thorough.night.test.ts has the whole matrix, with the earlier releases and mesh versions.
 
 import { describe } from 'vitest'
 import { originNamed } from './dialect.ts'
 import { RecordedSuite } from './suite.ts'
 
-describe.each(['0.7', '0.7, not finalized'])('%s, with a key', (name) => {
-  const suite = new RecordedSuite(originNamed(name), true)
+describe('0.7, with a key', () => {
+  const suite = new RecordedSuite(originNamed('0.7'), true)
   suite.testsOfTheStop()
   suite.testOfRestoring('backup')
   suite.testsOfTheDirectories()
