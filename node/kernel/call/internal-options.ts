@@ -2,12 +2,14 @@
 // options do not see, so they pass through the public methods of any node. A bundler may copy this file, hence `Symbol.for`.
 
 import type { CallOptions } from '../../api/call-options.ts'
+import type { VersionRange } from '../type/releases.ts'
 
 export const SESSION: unique symbol = Symbol.for('actor-mesh: session')
 export const ON_COST: unique symbol = Symbol.for('actor-mesh: onCost')
 export const LETS_GO: unique symbol = Symbol.for('actor-mesh: letsGo')
 export const NO_HUGE_STATES: unique symbol = Symbol.for('actor-mesh: noHugeStates')
 export const STORED_FOR: unique symbol = Symbol.for('actor-mesh: storedFor')
+export const WRITTEN_FOR: unique symbol = Symbol.for('actor-mesh: writtenFor')
 
 export interface InternalOptions extends CallOptions {
   /**
@@ -27,6 +29,8 @@ export interface InternalOptions extends CallOptions {
   readonly [NO_HUGE_STATES]?: boolean
   /** The call delivers a stored send, whose result nobody reads. Its host converts the arguments from that `version`. */
   readonly [STORED_FOR]?: { readonly version: number | undefined }
+  /** The versions of the caller's class, which its node need not have [calls-stay-in-their-version]. For calls and connections. */
+  readonly [WRITTEN_FOR]?: VersionRange
 }
 
 /** The place of a call in the session of a gateway's client. */

@@ -48,7 +48,7 @@ export const meansTheSame = ({ versions }: VersionedClass, version: number): boo
 
 /** `versions`: those of the caller, undefined if it lacks the class [calls-stay-in-their-version]. */
 export const isOfOtherRelease = (
-  host: VersionedClass,
+  host: Pick<VersionedClass, 'versions'>,
   versions: VersionRange | undefined,
 ): versions is VersionRange =>
   versions !== undefined && (versions[1] < host.versions[0] || versions[0] > host.versions[1])

@@ -20,12 +20,13 @@ import { ClientWatches } from './watches.ts'
  */
 export function createClient<Gateway extends HasApi = HasApi>(options: ClientOptions): Client<Gateway> {
   checkOptions(options, CLIENT_OPTIONS)
-  const { url, token, transport } = options
+  const { url, token, transport, versions } = options
   const urls = [url].flat()
   if (urls.length === 0 || !urls.every((each) => typeof each === 'string'))
     throw badInput("createClient needs the gateway's url, or a list of them")
   const session = new ClientSession({
     urls,
+    versions,
     connect:
       transport === undefined
         ? either(overSocket, overStream)

@@ -11,6 +11,12 @@ export const CLIENT_OPTIONS: Rules<ClientOptions> = {
   url: true,
   token: [(value) => typeof value === 'string' || typeof value === 'function', 'a string or a function'],
   transport: [(value) => value === 'websocket' || value === 'http', "'websocket' or 'http'"],
+  versions: [
+    (value) =>
+      Object.getPrototypeOf(value) === Object.prototype &&
+      Object.values(value as object).every((each) => Number.isSafeInteger(each) && each >= 0),
+    'an object with a whole number for each type, such as { Account: 1 }',
+  ],
 }
 
 const CALL_OPTIONS: Rules<ClientCallOptions> = {

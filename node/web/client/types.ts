@@ -11,6 +11,11 @@ export interface ClientOptions {
   readonly token?: string | (() => string | null | undefined | Promise<string | null | undefined>) | undefined
   /** Use only this one. Default: a WebSocket, or else an event stream over `http`, which can do the same. */
   readonly transport?: 'websocket' | 'http'
+  /**
+   * By the name of a type, or `lists/<name>`: the `version` of its class for which this page was made. Default: the version at the first
+   * gateway that the client reaches. A gateway whose class means something else refuses with PAGE_OUTDATED.
+   */
+  readonly versions?: Readonly<Record<string, number>> | undefined
 }
 
 /** Access to the actors, for whoever is signed in. It is connected only while it has something to do. */

@@ -4,6 +4,7 @@
 import { unflatten } from 'devalue'
 import { COLLIDING, collide } from '../../../checkpoint/collisions.ts'
 import { type ErrorKind, rethrowUnless } from '../../../checkpoint/expected-errors.ts'
+import { numberRange } from '../../../checkpoint/records/call-table.ts'
 import { count, object, optional, text, variants, WrongShape, where } from '../../../checkpoint/shapes.ts'
 import { decoderFor } from '../../../checkpoint/text.ts'
 import { readJson, UnfitJson } from '../../api/read-json.ts'
@@ -202,7 +203,7 @@ function sizeOf(value: unknown): number {
 
 const matching = (pattern: RegExp) =>
   where<string>((value) => typeof value === 'string' && pattern.test(value), `like ${pattern}`)
-const ofActor = { type: text(), name: text() }
+const ofActor = { type: text(), name: text(), versions: optional(numberRange) }
 const isBoolean = where<boolean>((value) => typeof value === 'boolean', 'true or false')
 const closeCode = where<number>((value) => count(value) >= 1000 && count(value) <= 4999, 'a close code')
 

@@ -4,17 +4,21 @@
 // - [app-chooses-range] A client gives only the arguments of `range`, and a position and a size within its result.
 
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec'
+import { REFERENT } from '../../../checkpoint/records/reference.ts'
+import type { ActorClass } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { IndexQuery, IndexRef } from '../../api/indexes.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { Watch } from '../../api/watch.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
+import { describeType, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { MOST_ROWS } from '../../modules/queries/query-requests.ts'
 import { checkRange, lastRowOf, RANGE_NAMES } from '../../modules/queries/reads/index-ref.ts'
 import type { Paging } from './api.ts'
 import { type ExposedList, type GatewayUser, isSchema, type ListRange } from './expose.ts'
 import { forbidden } from './problems.ts'
+import type { Versions } from './protocol.ts'
 
 const DEFAULT_LIMIT = 100
 /** A watch without a value ends after this, so that its client learns why. */
@@ -24,6 +28,8 @@ const OPTIONS = { type: true, index: true, args: true, range: true, maxLimit: tr
 
 export class ServedList {
   readonly methods: Readonly<Record<'page' | 'count', readonly StandardSchemaV1[]>>
+  /** Those of the class whose index makes the rows. */
+  readonly versions: Versions
   readonly #title: string
   readonly #range: ExposedList['range']
   readonly #index: IndexRef
@@ -52,6 +58,7 @@ export class ServedList {
     this.#title = title
     this.#range = range
     this.#index = node.index(type, index)
+    this.versions = describeExposed(node, type).versions
   }
 
   /** [app-chooses-range]. `args` have passed the method's schemas. The query for a count has no limit. */
@@ -81,6 +88,10 @@ export class ServedList {
     return query.limit === undefined ? index.watchCount(query) : index.watch(query)
   }
 }
+
+/** Describes a class that a gateway exposes, under the name that `node` has for it. Only a reference knows that name. */
+export const describeExposed = (node: MeshNode, type: ActorClass): TypeInfo =>
+  describeType(type, Reflect.get(node.actor(type, 'any'), REFERENT).type)
 
 /** A recheck compares ranges. The app may have changed its lists by then. */
 function copyOf(range: ListRange): IndexQuery {

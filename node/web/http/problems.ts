@@ -25,6 +25,7 @@ const STATUSES = {
   NOT_FOUND: 404,
   METHOD_NOT_ALLOWED: 405,
   TOO_SLOW: 408,
+  PAGE_OUTDATED: 409,
   TOO_LARGE: 413,
   TOO_MANY_REQUESTS: 429,
   UNAVAILABLE: 503,
@@ -52,6 +53,9 @@ export const offeredElsewhere = (): RequestRefused =>
     'Only another gateway offers this, as during a deployment. Try another one.',
     { data: { isElsewhere: true } },
   )
+
+export const pageOutdated = (exposedName: string): RequestRefused =>
+  new RequestRefused('PAGE_OUTDATED', `This page was made for another version of ${exposedName}. Reload it.`)
 
 export const cutOff = (): RequestRefused =>
   new RequestRefused('UNAVAILABLE', 'This gateway is cut off from its mesh. Try another one.', {
