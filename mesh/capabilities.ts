@@ -100,6 +100,8 @@ export interface Capability extends TypeEntry {
   readonly bound?: readonly [stateBytes: number, arrayBytes: number]
   /** The definition of each index, by name, such as `2 unique`. Left out if it has none. */
   readonly indexes?: Readonly<Record<string, string>>
+  /** A hash of the source text of each unique index's function, by name. Left out if it has none. 0.7 does not know this field. */
+  readonly uniqueTexts?: Readonly<Record<string, string>>
 }
 
 /** By type. If a type is missing, its version is 0 and its methods are unknown. */

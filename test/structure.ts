@@ -111,7 +111,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   'node/modules/queries': {
     rows: [],
     feed: ['rows'],
-    unique: ['rows'],
+    unique: ['feed'],
     replica: ['feed', 'unique'],
     reads: ['replica'],
     migration: ['replica'],

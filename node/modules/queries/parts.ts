@@ -75,6 +75,8 @@ export const ANSWER_MS = 3000
 export const STALE_MS = 2000
 /** Enough to build an index of some thousand actors, so a small app never sees that it is not ready. */
 export const BUILDING_MS = 5000
+/** The states of so many actors can be read while a call waits. */
+export const FEW_ACTORS = 1000
 /** The time-out for one replica: enough to catch up, and to count a million rows. */
 export const QUERY_MS = 10_000
 

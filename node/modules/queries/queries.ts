@@ -211,7 +211,11 @@ export class Queries implements Module {
   guardOf(info: TypeInfo): ChangeGuard | undefined {
     const indexes = indexesOf(info)
     if (indexes.length === 0) return undefined
-    return indexGuard(indexes, (...claim) => outside(() => this.#unique.claim(...claim)))
+    return indexGuard(
+      indexes,
+      (...claim) => outside(() => this.#unique.claim(...claim)),
+      (index) => this.#unique.hostsToConsult(info.name, index).length > 0,
+    )
   }
 
   host(parts: HostParts): HostModule {

@@ -475,6 +475,10 @@ export interface ClaimRequest {
   readonly keys: readonly string[]
   /** The definition of the index that has made `keys`. */
   readonly definition: string
+  /** The `IndexInfo.text` of the function that has made `keys`. 0.7 does not know this field. */
+  readonly text?: string | undefined
+  /** The asker has seen that another owner makes other keys of the same state. 0.7 does not know this field. */
+  readonly differs?: boolean | undefined
   /** The highest ballot that the asker has promised for this index. */
   readonly promised?: Ballot | undefined
   /** A digest of the owners of the type's shards, as the asker knows them. */
@@ -488,6 +492,8 @@ export interface Ruling {
   readonly holders: NamesByKey
   /** The actors that are about to take the keys. */
   readonly rivals: NamesByKey
+  /** Another function than the asker's may have made rows [doubted-rows-prove-nothing]. 0.7 does not know this field. */
+  readonly isInDoubt?: boolean | undefined
 }
 
 /** From the owner of an actor to a replica of the index (ADR 0061). */
@@ -501,10 +507,30 @@ export const CLAIM = requestType(
     isConversion: optional(flag),
     keys: list(bound, MOST_ROWS),
     definition: name,
+    text: optional(name),
+    differs: optional(flag),
     promised: optional(ballot),
     placement: name,
   }),
-  object<Ruling>({ why: text(), holders: namesByKey, rivals: namesByKey }),
+  object<Ruling>({ why: text(), holders: namesByKey, rivals: namesByKey, isInDoubt: optional(flag) }),
+)
+
+export interface OpinionRequest extends Pick<ClaimRequest, 'type' | 'index' | 'name'> {
+  /** The encoded state that the actor is about to get. */
+  readonly state: Uint8Array
+  /** See `Claimant.partners`. */
+  readonly partners: readonly string[]
+}
+
+export interface Opinion extends Pick<Ruling, 'why'> {
+  readonly isTaken: boolean
+}
+
+/** From the owner of an actor to a host with another function: whether that function finds a new value of the state taken. */
+export const OPINION = requestToEachHost(
+  'opinion',
+  object<OpinionRequest>({ type: name, index: name, name: text(), state: bytes, partners: list(text()) }),
+  object<Opinion>({ why: text(), isTaken: flag }),
 )
 
 export interface IntentsRequest extends Pick<ClaimRequest, 'type' | 'index'> {

@@ -544,6 +544,8 @@ export class IndexService {
     replica.arbiter ??= new Arbiter(this.#parts, type, index, {
       catchUp: () => replica.indexer!.catchUp(),
       prepared: (key) => preparedIn(replica.stored.held, replica.info, rowsWithKey(key)),
+      allPrepared: () => replica.stored.held?.map(([name]) => name) ?? [],
+      isInDoubt: (asked) => replica.indexer!.isInDoubt(replica, asked),
       holders: (asked) => this.#holders(replica, asked),
     })
     return replica.arbiter.rule(claim)

@@ -9,13 +9,26 @@
 // - [rows-follow-code] Once the owners of a type have stayed the same for a whole round, each row is that of their code.
 // - [stuck-rows-are-retried] An actor without current rows is tried again whenever a shard has another owner, or a
 //   quarantine has ended.
+// - [functions-before-rows] A unique index stores the texts of its owners' functions no later than their rows, and keeps them
+//   until a round has ended. So a claim learns of rows from another text at once, also after a restart of all peers.
 
+import type { BootId } from '../../../../mesh/ids.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
-import { agreedVersion, hasEnded, ownersOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
+import {
+  agreedVersion,
+  hasEnded,
+  liveHostsOf,
+  ownersOf,
+  shardsOfType,
+} from '../../../../mesh/registry/migrations.ts'
 import { quarantinedStarts } from '../../../../mesh/registry/poison-checks.ts'
+import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
 import { eraOf } from '../feed/cursor.ts'
-import type { QueryParts } from '../parts.ts'
+import { FEW_ACTORS, type QueryParts } from '../parts.ts'
+import type { ClaimRequest } from '../query-requests.ts'
+import { definitionAt, textAt } from '../rows/index-hosts.ts'
+import type { IndexInfo } from '../rows/indexes.ts'
 import {
   actorsIn,
   failedIn,
@@ -32,10 +45,14 @@ const STEP_NAMES = 32
 const SCANNED_NAMES = 512
 /** Reading an entry costs this share of indexing an actor. */
 const SCAN_COST = 0.1
+/** For this long after a host has started, a rollout may be under way, and owners may have different helpers. */
+const ROLLOUT_MS = 15 * 60_000
+/** In `StoredIndex.functions`, the text of a function that has made keys which a round has had to replace. */
+const REPLACED = '?'
 
 export interface Verified {
   readonly stored: StoredIndex
-  readonly info: { readonly definition: string }
+  readonly info: IndexInfo
   /** The boots of the owners whose code has made all rows of the replica. */
   verifiedBy?: string | undefined
   /** The tenures and the number of outdated actors after the last search for those. If either changes, search again. */
@@ -44,7 +61,7 @@ export interface Verified {
   retried?: string
 }
 
-export interface VerifierInit extends Pick<QueryParts, 'mesh'> {
+export interface VerifierInit extends Pick<QueryParts, 'mesh' | 'clock'> {
   readonly table: IndexTable
   readonly type: TypeInfo
   readonly replicas: () => readonly Verified[]
@@ -82,6 +99,12 @@ export class Verifier {
   #filling: string | undefined
   #search: VerificationPass | undefined
   #retry: VerificationPass | undefined
+  /** The registry at the last `noteOwners`. */
+  #noted: RegistryState | undefined
+  /** The boots of the type's live hosts in that registry. */
+  #hosts: ReadonlySet<BootId> = new Set()
+  /** `ROLLOUT_MS` after the start of the last host that has come to a type with actors. */
+  #rolloutEndsAt = Number.NEGATIVE_INFINITY
 
   constructor(init: VerifierInit) {
     this.#init = init
@@ -98,15 +121,69 @@ export class Verifier {
     this.#shareOrder(this.#init.replicas(), this.#filling)
   }
 
+  /** Notes whose code makes the rows now. Call it at each change of the registry, and before rows are written. */
+  noteOwners(): void {
+    const { mesh, clock, type, replicas } = this.#init
+    if (mesh.registry === undefined || mesh.registry === this.#noted) return
+    this.#noted = mesh.registry
+    const hosts = new Set(liveHostsOf(mesh.registry, type.name).map(({ boot }) => boot))
+    if (!hosts.isSubsetOf(this.#hosts)) this.#rolloutEndsAt = clock.now() + ROLLOUT_MS
+    this.#hosts = hosts
+    const makers = makersOf(this.#init)
+    if (this.#round?.makers !== makers) this.#round = undefined
+    for (const replica of replicas()) {
+      if (replica.verifiedBy !== makers) replica.verifiedBy = undefined
+      addFunctions(replica, this.#ownersTexts(replica)) // [functions-before-rows]
+    }
+  }
+
+  /** Call it when an actor has got other keys although its state is the same. The rest of a round will find more such actors. */
+  replacesKeys(replica: Verified): void {
+    if (this.#round !== undefined && replica.info.isUnique) addFunctions(replica, [REPLACED])
+  }
+
+  /** Whether there is a reason to think that another function than that of the claim has made rows. */
+  isInDoubt(replica: Verified, claim: ClaimRequest): boolean {
+    this.noteOwners()
+    const { stored, verifiedBy } = replica
+    const actors = actorsIn(stored)
+    // Any new host may have a changed helper. That is reason enough if the states are few.
+    const isRollingOut = this.#hosts.size > 1 && this.#init.clock.now() < this.#rolloutEndsAt
+    const areFew = actors > 0 && Math.max(actors, stored.rows) <= FEW_ACTORS
+    if (areFew && (verifiedBy === undefined || isRollingOut)) return true
+    const { functions = [] } = stored
+    return functions.some(([definition, text]) => definition === claim.definition && text !== claim.text)
+  }
+
+  /** The texts of the functions that make the rows of a unique index at present. */
+  #ownersTexts({ info }: Verified): readonly string[] {
+    const { mesh, type } = this.#init
+    if (!info.isUnique || mesh.registry === undefined) return []
+    return ownersOf(mesh.registry, type.name).flatMap((owner) =>
+      definitionAt(owner, type.name, info.name) === info.definition
+        ? (textAt(owner, type.name, info.name) ?? [])
+        : info.text,
+    )
+  }
+
+  /** The code of the present owners, whose boots are `makers`, has made all rows of the replica. */
+  #markVerified(replica: Verified, makers: string): void {
+    replica.verifiedBy = makers
+    replica.stored.functions = undefined
+    addFunctions(replica, this.#ownersTexts(replica))
+  }
+
   /** The next step; undefined if there is nothing to do at present. A step that rejects can be asked for again. */
   next(): (() => Promise<void>) | undefined {
     const { mesh, type, replicas, written } = this.#init
     if (mesh.registry === undefined) return undefined
     const makers = makersOf(this.#init)
-    if (this.#round?.makers !== makers) this.#round = undefined
+    this.noteOwners()
     for (const replica of replicas())
-      if (actorsIn(replica.stored) === 0 && written() === undefined) replica.verifiedBy = makers
-      else if (replica.verifiedBy !== makers) replica.verifiedBy = undefined
+      if (actorsIn(replica.stored) === 0 && written() === undefined) {
+        this.#markVerified(replica, makers)
+        this.#rolloutEndsAt = Number.NEGATIVE_INFINITY
+      } else if (replica.verifiedBy !== makers) replica.verifiedBy = undefined
     const tenures = this.#tenures
     const chance = `${tenures} ${[...quarantinedStarts(mesh.registry, type.name)]}` // [quarantine-only-delays]
     const stuck = replicas().find(
@@ -224,10 +301,19 @@ export class Verifier {
     const isOver = round.hasWrapped ? isAtEnd || names.at(-1)! >= round.end : isAtEnd && round.end === ''
     round.hasWrapped ||= isAtEnd
     stored.verified = isAtEnd || isOver ? '' : names.at(-1)!
+    this.noteOwners()
     if (!isOver || round !== this.#round) return
-    for (const replica of round.of) replica.verifiedBy = makers
+    for (const replica of round.of) this.#markVerified(replica, makers)
     this.#shareOrder(round.of, round.placing)
     this.#round = undefined
+  }
+}
+
+function addFunctions({ stored, info }: Verified, texts: readonly string[]): void {
+  for (const added of texts) {
+    const { functions = [] } = stored
+    if (!functions.some(([definition, text]) => definition === info.definition && text === added))
+      stored.functions = [...functions, [info.definition, added]]
   }
 }
 

@@ -1,5 +1,6 @@
 // The indexes that a class declares, and the entries that they make of a state.
 
+import { hash } from 'node:crypto'
 import { inspect, types } from 'node:util'
 import { TooDeepValue } from '../../../../checkpoint/records/checked.ts'
 import { checkUser, encode } from '../../../../checkpoint/records/codec.ts'
@@ -26,6 +27,8 @@ export interface IndexInfo extends Pick<Index, 'of' | 'isUnique'> {
   readonly title: string
   /** What the class declares about the index, as in `2` or `2 unique`. The function may change while this text stays. */
   readonly definition: string
+  /** A hash of the function's source text. Another text is a reason to check keys again; the same text proves nothing. */
+  readonly text: string
 }
 
 const known = new WeakMap<TypeInfo, readonly IndexInfo[]>()
@@ -40,10 +43,16 @@ export function indexesOf(info: TypeInfo | undefined): readonly IndexInfo[] {
   return indexes
 }
 
-/** Checks `static indexes`, and tells other peers their definitions. */
+/** Checks `static indexes`, and tells other peers their definitions, and the texts of the unique ones. */
 export const declaredIndexes: Declaration = (info) => {
   const definitions = indexesOf(info).map(({ name, definition }) => [name, definition] as const)
-  return definitions.length === 0 ? {} : { indexes: Object.fromEntries(definitions) }
+  const texts = indexesOf(info).flatMap(({ name, isUnique, text }) =>
+    isUnique ? [[name, text] as const] : [],
+  )
+  return {
+    ...(definitions.length > 0 && { indexes: Object.fromEntries(definitions) }),
+    ...(texts.length > 0 && { uniqueTexts: Object.fromEntries(texts) }),
+  }
 }
 
 function readIndexes(type: string, { indexes = {} }: ActorClass): readonly IndexInfo[] {
@@ -62,7 +71,8 @@ function readIndexes(type: string, { indexes = {} }: ActorClass): readonly Index
         'BAD_INPUT',
         `the version of ${title} is ${version}, but must be a whole number of at least 0`,
       )
-    return { name, title, of, isUnique, definition: isUnique ? `${version} unique` : `${version}` }
+    const text = hash('sha256', `${of}`, 'base64url').slice(0, 12)
+    return { name, title, of, isUnique, text, definition: isUnique ? `${version} unique` : `${version}` }
   })
 }
 

@@ -13,17 +13,20 @@
 //   rivals sees the intent or the row of the earlier.
 // - [arbiter-sees-all-claims] A claim needs no round if its owner has promised the ballot of the last one, the shards have had the
 //   same owners since, all with the same index, and neither that round nor a later claim has had the key.
+// - [other-function-is-rival] An owner with another function may take the same value under another key. So each of its intents is
+//   a rival of each claim, and so is each prepared actor.
 
 import { hash } from 'node:crypto'
 import { SharedRun } from '../../../../checkpoint/store/shared-run.ts'
 import type { Able } from '../../../../mesh/capabilities.ts'
+import { type PeerId, peerOfBoot } from '../../../../mesh/ids.ts'
 import type { Ballot } from '../../../../mesh/log-types.ts'
 import { compareBallots } from '../../../../mesh/logs/ballot.ts'
 import { ownersOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
-import type { RegistryState } from '../../../../mesh/registry/types.ts'
+import type { PeerEntry, RegistryState } from '../../../../mesh/registry/types.ts'
 import { ANSWER_MS, type QueryParts } from '../parts.ts'
 import { type ClaimRequest, INTENTS, type NamesByKey, type Ruling } from '../query-requests.ts'
-import { definitionAt } from '../rows/index-hosts.ts'
+import { definitionAt, textAt } from '../rows/index-hosts.ts'
 import { rankOf } from '../rows/indexes.ts'
 
 /** After so many claimed keys, which take about a megabyte, a round is made. It forgets the keys that have rows by then. */
@@ -47,6 +50,10 @@ export interface ArbitratedRows {
   catchUp(): Promise<void>
   /** The actors whose open commits take or give up that key. */
   prepared(key: string): readonly string[]
+  /** The actors whose open commits move any rows. */
+  allPrepared(): readonly string[]
+  /** See `Ruling.isInDoubt`. */
+  isInDoubt(claim: ClaimRequest): boolean
   /** The actors whose present rows have the keys, or why the rows cannot tell whether a key of that definition is free. */
   holders(claim: ClaimRequest): Promise<NamesByKey | string>
 }
@@ -54,8 +61,10 @@ export interface ArbitratedRows {
 interface ArbiterRound {
   readonly ballot: Ballot
   readonly placement: string
-  readonly owners: readonly Able[]
+  readonly owners: readonly PeerEntry[]
   readonly intents: ReadonlyMap<string, readonly string[]>
+  /** The same intents, by their owners. */
+  readonly intentsAt: ReadonlyMap<PeerId, NamesByKey>
 }
 
 const withNames = (all: NamesByKey): NamesByKey => all.filter(([, names]) => names.length > 0)
@@ -97,26 +106,45 @@ export class Arbiter {
   }
 
   /** Whether no claim can have gone to another arbiter since the last round [arbiter-sees-all-claims]. */
-  #isCurrent({ promised, placement, definition }: ClaimRequest): boolean {
+  #isCurrent(claim: ClaimRequest): boolean {
+    const { promised, placement, definition } = claim
     const last = this.#last
     if (last === undefined || promised === undefined || compareBallots(promised, last.ballot) !== 0)
       return false
     // During a deployment, a host without the unique index gives its actors keys without a claim. Only their rows show that.
     if (last.owners.some((host) => definitionAt(host, this.#type, this.#index) !== definition)) return false
+    if (this.#withOtherFunction(last, claim).length > 0) return false
     return placement === last.placement && placement === placementOf(this.#parts.mesh.registry!, this.#type)
+  }
+
+  /** The owners that have the definition of the claim, but perhaps another function. */
+  #withOtherFunction({ owners }: ArbiterRound, claim: ClaimRequest): readonly PeerEntry[] {
+    const { type, index, definition, text, differs, isConversion } = claim
+    if (text === undefined || isConversion) return []
+    return owners.filter(
+      (host) =>
+        definitionAt(host, type, index) === definition &&
+        (differs || (textAt(host, type, index) ?? text) !== text),
+    )
   }
 
   #note(ballot: Ballot): void {
     if (this.#ballot === undefined || compareBallots(ballot, this.#ballot) > 0) this.#ballot = ballot
   }
 
-  async #ruling({ owners, intents }: ArbiterRound, claim: ClaimRequest): Promise<Ruling> {
+  async #ruling(round: ArbiterRound, claim: ClaimRequest): Promise<Ruling> {
+    const { owners, intents, intentsAt } = round
     const { keys, definition } = claim
     // An owner with an earlier definition could take the same value under another key [one-function-per-claim].
     const isEarlier = (host: Able): boolean =>
       rankOf(definitionAt(host, this.#type, this.#index) ?? definition) < rankOf(definition)
     // Until its outcome is known, a prepared actor counts as a rival, and not as a holder [prepared-keys-hold-index].
     const prepared = new Map(keys.map((key) => [key, this.#rows.prepared(key)]))
+    const others = this.#withOtherFunction(round, claim)
+    // [other-function-is-rival]
+    const strangers = others.flatMap(({ peer }) => intentsAt.get(peer) ?? []).flatMap(([, names]) => names)
+    const anyRivals = others.length === 0 ? [] : [...new Set([...strangers, ...this.#rows.allPrepared()])]
+    const wasInDoubt = others.length > 0 || this.#rows.isInDoubt(claim)
     const holders =
       !claim.isConversion && owners.some(isEarlier)
         ? 'a host with an earlier version of it still has actors of the type'
@@ -127,7 +155,13 @@ export class Arbiter {
       holders: withNames(
         holders.map(([key, names]) => [key, names.filter((name) => !prepared.get(key)!.includes(name))]),
       ),
-      rivals: withNames(keys.map((key) => [key, [...(intents.get(key) ?? []), ...prepared.get(key)!]])),
+      rivals: withNames(
+        keys.map((key, n) => [
+          key,
+          [...(intents.get(key) ?? []), ...prepared.get(key)!, ...(n === 0 ? anyRivals : [])],
+        ]),
+      ),
+      ...((wasInDoubt || this.#rows.isInDoubt(claim)) && { isInDoubt: true }),
     }
   }
 
@@ -155,7 +189,9 @@ export class Arbiter {
     // An earlier claim is among the intents, has its row by now, or was given up.
     for (const [key, begun] of this.#recentKeys) if (begun < number) this.#recentKeys.delete(key)
     for (const key of intents.keys()) this.#recentKeys.set(key, this.#begun)
-    this.#last = { ballot, placement: placementOf(registry, type), owners: ownersOf(registry, type), intents }
+    const intentsAt = new Map(Array.from(boots, (boot, n) => [peerOfBoot(boot), answers[n]!.intents]))
+    const owners = ownersOf(registry, type)
+    this.#last = { ballot, placement: placementOf(registry, type), owners, intents, intentsAt }
     return this.#last
   }
 }

@@ -4,7 +4,9 @@
 //   deleted, and repaired one index at a time.
 // - [claim-added-keys] A change claims exactly the unique keys that its actor did not have. A new actor had none.
 
+import { encode } from '../../../../checkpoint/records/codec.ts'
 import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { snapshot } from '../../../api/snapshot.ts'
 import type {
   ChangeGuard,
   Claimant,
@@ -25,22 +27,30 @@ export interface AddedKeys {
   readonly keys: readonly string[]
   /** The function fails for the state before the change, or that state is unfit. */
   readonly isRepair: boolean
+  /** The encoded state after the change, if hosts with another function are to judge it, too. */
+  readonly state?: Uint8Array | undefined
 }
 
 /** See `UniqueValues.claim`. */
 type ClaimKeys = (actor: ActorKey, added: readonly AddedKeys[], claimant: Claimant) => Promise<EndClaim>
 
 /** The guard for a type with these indexes. Its `check` throws BAD_INPUT if an index function fails. */
-export const indexGuard = (indexes: readonly IndexInfo[], claim: ClaimKeys): ChangeGuard => ({
+export const indexGuard = (
+  indexes: readonly IndexInfo[],
+  claim: ClaimKeys,
+  needsState: (index: IndexInfo) => boolean,
+): ChangeGuard => ({
   check(change) {
-    const { actor, before, next } = change
+    const { actor, before, after, next } = change
     const kept: KeptEntries | undefined = next && (before ? sparedBy(next.log, next.patch) : new Map())
     const unique = keysOf(indexes, change, kept).filter(({ index }) => index.isUnique)
     if (next && kept) expectEntries(next.log, next.patches, kept)
     if (unique.length === 0) return undefined
-    const added = unique.flatMap(({ index, added, wasUnfit }) =>
-      added.length === 0 ? [] : { index, keys: added, isRepair: wasUnfit },
-    )
+    const added = unique.flatMap(({ index, added, wasUnfit }) => {
+      if (added.length === 0) return []
+      const state = needsState(index) ? encode(snapshot(after)) : undefined
+      return { index, keys: added, isRepair: wasUnfit, state }
+    })
     return {
       isChanged: unique.some(({ isChanged }) => isChanged),
       keys: () => unique.flatMap(({ index, all }) => all.map((key) => `${index.title} ${key}`)),

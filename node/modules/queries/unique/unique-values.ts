@@ -21,12 +21,14 @@
 //   Only a row makes a change fail, so a rival that gives up takes nothing from the others.
 
 import { LARGE_PAYLOAD_BYTES } from '../../../../checkpoint/records/call-table.ts'
+import { decodeUser } from '../../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
-import type { Able } from '../../../../mesh/capabilities.ts'
-import { type ActorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
+import { type Able, versionAt } from '../../../../mesh/capabilities.ts'
+import { type ActorKey, actorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
 import type { Ballot } from '../../../../mesh/log-types.ts'
 import { compareBallots } from '../../../../mesh/logs/ballot.ts'
 import { liveHostsOf } from '../../../../mesh/registry/migrations.ts'
+import type { PeerEntry } from '../../../../mesh/registry/types.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { Claimant, EndClaim } from '../../../kernel/activation/shared/guards.ts'
 import { Backoff, sleep, within } from '../../../ports/timing.ts'
@@ -37,14 +39,21 @@ import {
   type Intents,
   type IntentsRequest,
   MOST_ROWS,
+  OPINION,
+  type Opinion,
+  type OpinionRequest,
   type Ruling,
 } from '../query-requests.ts'
-import { compareUnique, replicasFor } from '../rows/index-hosts.ts'
+import { compareUnique, definitionAt, replicasFor, textAt } from '../rows/index-hosts.ts'
+import { type IndexInfo, indexesOf } from '../rows/indexes.ts'
 import { placementOf } from './arbiter.ts'
 import type { AddedKeys } from './index-guard.ts'
+import { OwnKeys } from './own-keys.ts'
 
 /** How soon a claim that waits for an answer notices that nobody wants it any more. */
 const LOOK_MS = 250
+/** A larger state is not sent to other hosts for their opinion, because each try of its claim would send it again. */
+const OPINION_BYTES = 1024 * 1024
 
 interface ValueIntent {
   readonly name: string
@@ -55,11 +64,23 @@ interface ClaimObstacle {
   readonly why: string
 }
 
+/** A claim after its ruling. `differs` is what the arbiter was told. `isOther` is false for the actor and its partners. */
+interface RuledClaim {
+  readonly differs: boolean
+  readonly isInDoubt: boolean
+  readonly isOther: (name: string) => boolean
+  readonly partners: readonly string[]
+}
+
 /** The open claims on one index. They are kept by its name and not its definition, so two releases see each other's intents. */
 interface Claims {
   readonly intents: Map<string, Set<ValueIntent>>
   /** The highest ballot that an arbiter has shown. Each claim names it [arbiter-sees-all-claims]. */
   promised: Ballot | undefined
+  /** Made at the first claim that the rows allow. */
+  own?: OwnKeys
+  /** The last result of `OwnKeys.differsFromOwners`. */
+  differs?: boolean
 }
 
 const notInTime = (actor: ActorKey, last: ClaimObstacle | undefined): Error =>
@@ -74,6 +95,18 @@ const KEY_BYTES = 512
 
 const bytesOf = (added: readonly AddedKeys[]): number =>
   added.flatMap(({ keys }) => keys).reduce((sum, key) => sum + KEY_BYTES + 2 * key.length, 0)
+
+const outage = ({ title }: IndexInfo, why: string): ClaimObstacle => ({
+  kind: 'outage',
+  why: `${title} cannot be read: ${why}`,
+})
+
+const taken = (actor: ActorKey, { title, name }: IndexInfo): Error =>
+  new MeshError(
+    'TAKEN',
+    `another ${typeOfActor(actor)} has that value in ${title}, so ${actor} was not changed. Choose another value`,
+    { index: name },
+  )
 
 const tooManyClaims = (actor: ActorKey): Error =>
   new MeshError(
@@ -90,6 +123,22 @@ export class UniqueValues {
   constructor(parts: QueryParts) {
     this.#parts = parts
     parts.mesh.answer(INTENTS, (asked) => this.#intents(asked))
+    parts.mesh.answer(OPINION, (asked) => this.#opinion(asked))
+  }
+
+  /** The hosts that can read this class's states, and may make other keys of them [each-function-has-a-say]. */
+  hostsToConsult(type: string, { name, definition, text }: IndexInfo): readonly PeerEntry[] {
+    const { mesh, types } = this.#parts
+    const { differs } = this.#claimsOf(type, name)
+    const others = (mesh.registry ? liveHostsOf(mesh.registry, type) : []).filter((host) => {
+      const its = textAt(host, type, name)
+      if (host.peer === mesh.self || its === undefined || (its === text && !differs)) return false
+      return (
+        definitionAt(host, type, name) === definition && versionAt(host, type) === types.find(type)?.version
+      )
+    })
+    // One host stands for all with its text, unless a helper differs.
+    return differs ? others : [...new Map(others.map((host) => [textAt(host, type, name), host])).values()]
   }
 
   /** Takes the keys. Rejects with TAKEN, INDEX_NOT_READY, OVERLOADED, or MESH_UNAVAILABLE once unwanted. */
@@ -191,23 +240,18 @@ export class UniqueValues {
   ): Promise<ClaimObstacle | undefined> {
     const { index, keys } = added
     const name = nameOfActor(actor)
+    const claims = this.#claimsOf(typeOfActor(actor), index.name)
+    const { differs = false } = claims
     const asked: Promise<Ruling>[] = []
     for (let from = 0; from < keys.length; from += MOST_ROWS)
-      asked.push(this.#ask(actor, { ...added, keys: keys.slice(from, from + MOST_ROWS) }, claimant))
+      asked.push(this.#ask(actor, { ...added, keys: keys.slice(from, from + MOST_ROWS) }, claimant, differs))
     const rulings = await Promise.all(asked).catch(reasonOf)
-    if (typeof rulings === 'string')
-      return { kind: 'outage', why: `${index.title} cannot be read: ${rulings}` }
+    if (typeof rulings === 'string') return outage(index, rulings)
     // Ignore the actor's own rows and intents, which are from its earlier changes.
+    const isOther = (other: string): boolean => other !== name && !claimant.partners?.includes(other)
     const others = (among: 'holders' | 'rivals'): readonly string[] =>
-      rulings
-        .flatMap((ruling) => ruling[among].flatMap(([, names]) => names))
-        .filter((other) => other !== name && !claimant.partners?.includes(other))
-    if (others('holders').length > 0)
-      throw new MeshError(
-        'TAKEN',
-        `another ${typeOfActor(actor)} has that value in ${index.title}, so ${actor} was not changed. Choose another value`,
-        { index: index.name },
-      )
+      rulings.flatMap((ruling) => ruling[among].flatMap(([, names]) => names)).filter(isOther)
+    if (others('holders').length > 0) throw taken(actor, index)
     if (!claimant.isConversion && this.#hasLaterHost(actor)) {
       claimant.awaitMove?.()
       return {
@@ -219,9 +263,79 @@ export class UniqueValues {
     if (why !== undefined && !claimant.isConversion)
       return { kind: 'not ready', why: `${index.title} is not ready: ${why}` }
     const rivals = others('rivals')
-    if (rivals.length === 0) return undefined
-    const kind = rivals.some((rival) => rival < name) ? 'lower rival' : 'higher rival'
-    return { kind, why: 'another actor is about to take it' }
+    if (rivals.length > 0) {
+      const kind = rivals.some((rival) => rival < name) ? 'lower rival' : 'higher rival'
+      return { kind, why: 'another actor is about to take it' }
+    }
+    if (claimant.isConversion) return undefined
+    const isInDoubt = rulings.some((ruling) => ruling.isInDoubt)
+    return this.#checkOwnKeys(actor, added, {
+      differs,
+      isInDoubt,
+      isOther,
+      partners: claimant.partners ?? [],
+    })
+  }
+
+  /** Like `#findObstacle`, for keys that have neither rows nor rivals [doubted-rows-prove-nothing]. */
+  async #checkOwnKeys(
+    actor: ActorKey,
+    added: AddedKeys,
+    { differs, isInDoubt, isOther, partners }: RuledClaim,
+  ): Promise<ClaimObstacle | undefined> {
+    const { index, keys } = added
+    const type = typeOfActor(actor)
+    const claims = this.#claimsOf(type, index.name)
+    const own = this.#ownKeysOf(type, index)
+    let areHeld: boolean | string = false
+    try {
+      if (!isInDoubt && !differs) own.endDoubt()
+      const differsNow = await own.differsFromOwners()
+      claims.differs = differsNow
+      // The arbiter has not looked for the rivals of a function that differs [other-function-is-rival].
+      if (differsNow && !differs) return outage(index, 'its function differs between the hosts')
+      if (differsNow || isInDoubt) areHeld = await own.areHeld(keys, (other) => isOther(nameOfActor(other)))
+      areHeld ||= await this.#consult(actor, added, partners)
+    } catch (error) {
+      return outage(index, reasonOf(error))
+    }
+    if (areHeld === true) throw taken(actor, index)
+    if (areHeld === false) return undefined
+    return { kind: 'not ready', why: `another function may have made rows of ${index.title}, and ${areHeld}` }
+  }
+
+  #ownKeysOf(type: string, index: IndexInfo): OwnKeys {
+    const claims = this.#claimsOf(type, index.name)
+    claims.own ??= new OwnKeys(this.#parts, this.#parts.types.find(type)!, index)
+    return claims.own
+  }
+
+  /** Like `OwnKeys.areHeld`, by the functions of other hosts [each-function-has-a-say]. */
+  async #consult(
+    actor: ActorKey,
+    { index, state }: AddedKeys,
+    partners: readonly string[],
+  ): Promise<boolean | string> {
+    if (state === undefined || state.length > OPINION_BYTES) return false
+    const type = typeOfActor(actor)
+    const asked = { type, index: index.name, name: nameOfActor(actor), state, partners }
+    const opinions = await Promise.all(
+      this.hostsToConsult(type, index).map(({ boot }) =>
+        this.#parts.requests.ask(boot, OPINION, asked, QUERY_MS),
+      ),
+    )
+    return opinions.some(({ isTaken }) => isTaken) || (opinions.find(({ why }) => why !== '')?.why ?? false)
+  }
+
+  async #opinion({ type, index, name, state, partners }: OpinionRequest): Promise<Opinion> {
+    const { types, makeRef } = this.#parts
+    const info = indexesOf(types.find(type)).find((each) => each.name === index)
+    if (!info?.isUnique) throw new Error('has no such unique index')
+    const actor = actorKey(type, name)
+    const counts = (other: ActorKey): boolean => other !== actor && !partners.includes(nameOfActor(other))
+    const next = decodeUser(state, makeRef) as object
+    const areHeld = await this.#ownKeysOf(type, info).areGainedHeld(actor, next, counts)
+    return { why: typeof areHeld === 'string' ? areHeld : '', isTaken: areHeld === true }
   }
 
   /** Whether the shard must move to a newer unique index, which may find the value taken [shards-follow-unique-index]. */
@@ -240,8 +354,9 @@ export class UniqueValues {
   /** All owners try the replicas in the same order, so the first that is ready becomes the arbiter. */
   async #ask(
     actor: ActorKey,
-    { index: { name: index, definition }, keys, isRepair }: AddedKeys,
+    { index: { name: index, definition, text }, keys, isRepair }: AddedKeys,
     { isConversion }: Claimant,
+    differs: boolean,
   ): Promise<Ruling> {
     const type = typeOfActor(actor)
     const { mesh, requests, checkOpen } = this.#parts
@@ -259,6 +374,8 @@ export class UniqueValues {
           ...(isConversion && { isConversion }),
           keys,
           definition,
+          text,
+          ...(differs && { differs }),
           promised,
           placement: placementOf(mesh.registry!, type),
         }

@@ -89,7 +89,7 @@ function requestsIn(mesh: RuntimeMesh): readonly string[] {
 test('a free value takes one request to one replica, and no other owner', async () => {
   const { mesh, set } = await stage()
   await mesh.clock.run(2000)
-  await mesh.await(set('ada', 'settled'))
+  for (const name of ['ada', 'bob']) await mesh.await(set(name, `${name} has settled`))
   const requests = requestsIn(mesh)
   expect(await mesh.await(Promise.all([set('ada', 'x'), set('bob', 'y')]))).toEqual(['ok', 'ok'])
   expect(new Set(requests)).toEqual(new Set(['claim']))
