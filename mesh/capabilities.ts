@@ -41,6 +41,8 @@ export interface KnownType extends TypeEntry {
   readonly forgotten?: readonly Forgotten[]
   /** Since mesh version 3: a stamp that no deletion without a tombstone is above [forgotten-deletion-refuses]. */
   readonly forgottenUpTo?: number
+  /** Since mesh version 3: the last names that were deleted before they had a host, oldest first. Only their hashes, because no erasure removes them. */
+  readonly unplaced?: readonly (readonly [hash: number, deletionStamp: number])[]
   /** Rises when records are lost, or dropped without tombstones. */
   readonly resets?: number
   /** The latest pass over its states. */

@@ -3,6 +3,8 @@
 // The registry also remembers up to which stamp they were made, for the sends that are older [forgotten-deletion-refuses].
 
 import type { Forgotten } from '../capabilities.ts'
+import { type ActorKey, typeOfActor } from '../ids.ts'
+import { hash53 } from '../placement/hash.ts'
 import { LAWS_VERSION } from '../versions.ts'
 import type { RegistryTable } from './state.ts'
 import type { Deletion, JournalEntry } from './types.ts'
@@ -19,6 +21,24 @@ export function forgetUpTo(
   const known = table.shards.types.get(type)
   if (table.version >= LAWS_VERSION && known !== undefined && stamp > (known.forgottenUpTo ?? 0))
     table.shards.types.set(type, { ...known, forgottenUpTo: stamp })
+}
+
+/** A type keeps the deletion stamps of this many names. Every peer has them in memory. */
+const MAX_UNPLACED = 100
+
+/**
+ * Notes the deletion of a name whose dedicated shard has neither an owner nor records, as while it waits for room. The stamp is
+ * kept by name, because `forgottenUpTo` would also stop the sends to all other names that wait.
+ */
+export function noteUnplaced(table: RegistryTable, actor: ActorKey): void {
+  const type = typeOfActor(actor)
+  const known = table.shards.types.get(type)
+  if (table.version < LAWS_VERSION || known === undefined) return
+  const hash = hash53(actor)
+  const others = known.unplaced?.filter(([each]) => each !== hash) ?? []
+  const unplaced = [...others, [hash, table.stamp] as const]
+  table.shards.types.set(type, { ...known, unplaced: unplaced.slice(-MAX_UNPLACED) })
+  for (const [, stamp] of unplaced.slice(0, -MAX_UNPLACED)) forgetUpTo(table, type, stamp)
 }
 
 export function forget(table: RegistryTable, deletions: readonly Deletion[]): void {

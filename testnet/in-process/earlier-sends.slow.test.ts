@@ -37,7 +37,15 @@ class Sleeper extends User {
   }
 }
 
+/** Only one fits on a peer. */
+class Patient extends User {
+  static override readonly options: ActorOptions = { ...User.options, resources: { bed: 1 } }
+}
+
 class Clinic extends Actor {
+  async greet(type: string) {
+    await this.context.actor(type, 'ada').send['note']!('early')
+  }
   async tell(name: string, ...texts: string[]) {
     for (const text of texts) await this.context.actor(User, name).send.note(text)
   }
@@ -118,6 +126,51 @@ test.for([false, true])(
     expect(await ada.notes()).toEqual(['later'])
   },
 )
+
+test.for(['in use', 'unused'])(
+  '[deleted-stays-deleted]: the name has no records, and its shard is %s',
+  async (shard) => {
+    const { mesh, node, ada } = await stage()
+    if (shard === 'in use') await ada.notes()
+    const early = ada.send.note('early')
+    await expect(node.deleteActor(User, 'ada')).rejects.toMatchObject({ code: 'NOT_FOUND' })
+    await early
+    await mesh.advance('2 minutes')
+    expect(await node.states(User, ['ada'])).toEqual([undefined])
+    expect(await node.admin.deadLetters.list()).toMatchObject([STUB])
+    await ada.send.note('later')
+    await mesh.advance('10 seconds')
+    expect(await ada.notes()).toEqual(['later'])
+  },
+)
+
+test('[deleted-stays-deleted]: the send waits for room, and so does one to another name', async () => {
+  failing.clear()
+  const mesh = await createTestMesh({ ...options, actors: { Patient }, peers: [{ resources: { bed: 1 } }] })
+  onTestFinished(() => mesh.close())
+  const { node } = mesh
+  await mesh.actor(Patient, 'eve').note('first')
+  for (const name of ['ada', 'bob']) await mesh.actor(Patient, name).send.note('early')
+  await mesh.advance('2 seconds')
+  await node.deleteActor(Patient, 'ada')
+  await expect(node.deleteActor(Patient, 'joe')).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  await node.deleteActor(Patient, 'eve')
+  await mesh.advance('1 minute')
+  expect(await mesh.actor(Patient, 'bob').notes()).toEqual(['early'])
+  await node.deleteActor(Patient, 'bob')
+  await expect(node.deleteActor(Patient, 'joe')).rejects.toMatchObject({ code: 'NOT_FOUND' })
+  await mesh.advance('1 minute')
+  expect(await node.hasActor(Patient, 'ada')).toBe(false)
+  expect(await node.admin.deadLetters.list()).toMatchObject([STUB])
+  expect(await mesh.actor(Patient, 'ada').note('later')).toBeUndefined()
+})
+
+test('[deleted-stays-deleted]: a deletion fails while the send waits for a host with the class', async () => {
+  const mesh = await createTestMesh({ ...options, actors: { Clinic }, peers: 1 })
+  onTestFinished(() => mesh.close())
+  await mesh.actor(Clinic, 'one').greet('User')
+  await expect(mesh.node.deleteActor('User', 'ada')).rejects.toThrow('no host has the class')
+})
 
 test('[deletion-reports-half-done]: a send that a forced deletion interrupts leaves a letter', async () => {
   const { mesh, node, ada } = await stage()
