@@ -55,6 +55,8 @@ class Clerk extends Actor {
 }
 
 class Guest extends Actor {
+  static readonly options: ActorOptions = { idleMs: 30_000 }
+  look(): void {}
   async arrive(): Promise<void> {
     await this.context.actor(Account, 'ada').send.set('granted')
   }
@@ -253,6 +255,44 @@ test.each(['moves', 'is deleted', 'deletes itself'])(
     expect(await mesh.actor(Account, 'bob').values()).toContain('revoked')
   },
 )
+
+const ENDS: Readonly<Record<string, (mesh: TestMesh) => Promise<unknown>>> = {
+  'falls asleep': (mesh) => mesh.advance('40 seconds'),
+  'is restarted': (mesh) => mesh.node.admin.actors.restart(Guest, 'one'),
+  'is restarted, and its host crashes': async (mesh) => {
+    await mesh.node.admin.actors.restart(Guest, 'one')
+    await mesh.crash(0)
+    await mesh.restart(0)
+  },
+}
+
+test.each(Object.keys(ENDS))('[own-send-awaits-posted]: an actor %s, and sends again', async (way) => {
+  const { mesh, account } = await stage()
+  const guest = mesh.actor(Guest, 'one')
+  await guest.look()
+  failures.set('revoked', 8) // Four times at each of its two targets.
+  await ENDS[way]!(mesh)
+  await guest.arrive()
+  await mesh.actor(Clerk, 'one').tell('Account', 'of another')
+  await mesh.advance('2 minutes')
+  expect((await account.values()).slice(0, 3)).toEqual(['of another', 'revoked', 'granted'])
+  await mesh.advance('10 minutes')
+  let starts = 0
+  mesh.on('actor:activated', () => starts++)
+  await mesh.advance('10 minutes')
+  expect(starts).toBe(0)
+})
+
+test("[own-send-awaits-posted]: the app's sends hold up no actor", async () => {
+  const { mesh, account } = await stage()
+  const guest = mesh.actor(Guest, 'one')
+  await guest.look()
+  await ENDS['is restarted']!(mesh)
+  await account.send.set('bad')
+  await guest.arrive()
+  await mesh.advance('2 seconds')
+  expect(await account.values()).toEqual(['revoked', 'granted'])
+})
 
 test('a write that overtakes a send of its own method or transaction is logged once', async () => {
   const { mesh, lines } = await stage()

@@ -54,6 +54,7 @@ export async function deliverLastSends(
     open,
     owner: log.owner,
     commit,
+    hasPosted: taskQueue.health.hasPosted === true,
     storedUpTo,
     deliveredUpTo,
     waits,

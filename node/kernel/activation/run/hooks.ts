@@ -3,6 +3,7 @@
 //
 // - [hook-send-waits-behind-own] A send of `onDeactivate` joins the actor's own outbox if earlier sends to its target wait there.
 //   Those wake the actor again anyway. Any other goes through an outbox of the app, or no such actor would ever stay asleep.
+//   The actor's later sends wait for it there (../../task-queue/posted-sends.ts).
 
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { kept } from '../../../../checkpoint/records/kept.ts'
@@ -80,7 +81,8 @@ export async function runHook(parts: HookParts, hook: Hook, control: HookControl
 }
 
 /** Stores sends of `onDeactivate` like those of the app. One call for each target keeps their order, whatever frame is lost. */
-async function postSends({ log, gate, services }: HookParts, { sends, deadline }: HookChange): Promise<void> {
+async function postSends(parts: HookParts, { sends, deadline }: HookChange): Promise<void> {
+  const { entry, log, gate, services } = parts
   const { clock, taskQueue } = services
   await gate.confirmed(log.sequence) // [output-gate]
   const post = async (method: string, key: ActorKey, argument: unknown): Promise<void> => {
@@ -98,20 +100,24 @@ async function postSends({ log, gate, services }: HookParts, { sends, deadline }
     const { error } = await taskQueue.deliver(call, () => false)
     if (error !== undefined) throw error
   }
+  const signed = sends.map((send) => ({ ...send, postedBy: entry.key }))
   await Promise.all(
     taskQueue.workVersion() < LAWS_VERSION
       ? sends.map((send) => post('post', send.target, send))
-      : [...Map.groupBy(sends, ({ target }) => target)].map(([key, own]) => post('postAll', key, own)),
+      : [...Map.groupBy(signed, ({ target }) => target)].map(([key, own]) => post('postAll', key, own)),
   )
 }
 
-function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue, outputs }: HookChange): void {
-  const { executor, gate, log, recordOwn } = parts
+function recordHook(parts: HookParts, hook: Hook, { patches, taskQueue, outputs, sends }: HookChange): void {
+  const { executor, gate, log, recordOwn, services } = parts
+  const { health } = log.taskQueue
   executor.check() // [uncommitted-work-is-void]: the work of a lost worker must not be committed
   const isFirst = hook.name === 'onActivate' && !hook.argument // [new-until-activated]
-  const setUp: TaskQueueChange[] = isFirst ? [['health', { ...log.taskQueue.health, isSetUp: true }]] : []
-  if (patches !== undefined || taskQueue.length > 0)
-    recordOwn(patches, [...setUp, ...taskQueue], `#hook ${hook.name}`)
+  const setUp: TaskQueueChange[] = isFirst ? [['health', { ...health, isSetUp: true }]] : []
+  const postsFirst = sends.length > 0 && !health.hasPosted && services.taskQueue.workVersion() >= LAWS_VERSION
+  const posted: TaskQueueChange[] = postsFirst ? [['health', { ...health, hasPosted: true }]] : [] // [own-send-awaits-posted]
+  if (patches !== undefined || taskQueue.length > 0 || postsFirst)
+    recordOwn(patches, [...setUp, ...posted, ...taskQueue], `#hook ${hook.name}`)
   gate.begin()
   release(outputs, () => log.whenDurable(log.sequence))
 }
