@@ -114,6 +114,22 @@ test('[slow-methods-begin-elsewhere]: new customers neither keep the peer, nor l
   expect([await close(), repeated()]).toEqual([['"paid"'], []])
 })
 
+test('[fifo-per-caller]: a quick call does not pass the slow one that a leave holds back', async () => {
+  const { at, mesh, cart, begun } = await stage()
+  const old = at.owner('a')!
+  const [first, second, third] = [...'abcdefgh'].filter((name) => at.entry(name)!.key === at.entry('a')!.key)
+  for (const name of [first!, second!]) watch(cart(name).checkout())
+  await mesh.clock.run(1000)
+  const deployed = leave(mesh.peers.get(old)!.driver, at.runtimes.get(old)!)
+  await mesh.clock.run(3000)
+  const slow = cart(third!).checkout(0)
+  const hasSlowBegun = cart(third!)
+    .reserve()
+    .then(() => begun.includes(third!))
+  await mesh.await(deployed)
+  expect(await mesh.await(Promise.all([slow, hasSlowBegun]))).toEqual(['paid', true])
+})
+
 test('[slow-work-holds-only-its-shard]: a step that outlasts the leave costs no checkout', async () => {
   const { at, mesh, cart, deploy, customers, repeated } = await stage()
   await mesh.await(cart('a').ship(60_000))

@@ -1,9 +1,10 @@
-// Two calls of one caller, of which the first leaves no record of its own. No crash may let it take effect after the second.
+// The calls of one caller keep their order: through a move, and through a crash after a call that has left no record of its own.
 
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptions } from '../../node/api/actor-options.ts'
-import { everyCrash } from './index.ts'
+import { createTestMesh, everyCrash } from './index.ts'
+import type { PeerNode } from './peer-node.ts'
 
 const outcomeOf = (call: Promise<unknown>): Promise<unknown> =>
   call.catch((error: { code: string }) => {
@@ -102,3 +103,41 @@ test.each(['deposit', 'depositAtomically', 'depositAndTell'] as const)(
     })
   },
 )
+
+class Diary extends Actor {
+  override state = { count: 0, strays: [] as number[] }
+  note(n: number) {
+    if (n !== this.state.count++) this.state.strays.push(n)
+  }
+  async ponder(n: number, ms: number) {
+    this.note(n)
+    await new Promise((resolve) => setTimeout(resolve, ms))
+  }
+}
+
+test.for([
+  ['leaves', 1],
+  ['crashes', 1],
+  ['crashes', 400],
+] as const)('[moved-calls-go-together]: the host %s, with %i calls at a time', async ([way, burst]) => {
+  const mesh = await createTestMesh({ peers: 3, actors: { Diary }, log() {} })
+  onTestFinished(() => mesh.close())
+  await mesh.actor(Diary, 'ada').note(0)
+  const host = mesh.hostOf(mesh.actor(Diary, 'ada'))
+  const caller = mesh.peer(mesh.peers.find((peer) => peer !== host)!)
+  const diary = caller.actor(Diary, 'ada')
+  const calls: Promise<void>[] = []
+  let hasMoved = false
+  const call = (): void => {
+    for (let n = 0; n < burst; n++) calls.push(diary.note(calls.length + 1))
+  }
+  ;(caller as PeerNode).peer.driver.onRegistry(call)
+  const ended = way === 'leaves' ? mesh.peer(host).leave() : mesh.crash(host)
+  const moved = ended.then(() => calls.at(-1)).finally(() => (hasMoved = true))
+  for (let round = 0; !hasMoved || round < 100; round++) {
+    if (burst === 1 || round < 3) call()
+    await mesh.advance(5)
+  }
+  await Promise.all([moved, ...calls])
+  expect(await caller.states(Diary, ['ada'])).toMatchObject([{ strays: [] }])
+})

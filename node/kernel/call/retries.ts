@@ -3,6 +3,7 @@
 
 import { hash } from 'node:crypto'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import type { ShardEntry } from '../../../mesh/registry/types.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports/ports.ts'
@@ -16,6 +17,10 @@ const PER_TURN = 100
 const MISSING_PAUSE_MS = 25
 /** Paces resends of unanswered calls, which their host nearly always has: 100 a second. */
 const LATE_PAUSE_MS = 1000
+/** More shards than a peer calls at a time. Dedicated shards come and go, so their number has no other bound. */
+const MOST_SHARDS = 100_000
+
+type ShardInEpoch = Pick<ShardEntry, 'key' | 'epoch'>
 
 /**
  * Is told why the actor cannot take the call at present, and gets undefined when the call is sent again. `keepsFailing`: the actor's
@@ -45,7 +50,11 @@ interface RepeatQueues {
  * been answered, and peers fall so far behind that they seem lost.
  */
 export class Repeats {
+  /** The registry has changed, and the open calls have yet to be told, because they are many. */
+  isSweepDue = false
   readonly #clock: Clock
+  /** By shard, the newest epoch in which calls were sent or have queued for their turn. */
+  readonly #epochs = new BoundedMap<number>(MOST_SHARDS)
   readonly #hosts = new Map<BootId, RepeatQueues>()
   #calls = 0
 
@@ -61,6 +70,15 @@ export class Repeats {
   /** True if calls to `actor` wait for their turn. A new call has to queue behind them. */
   holds(host: BootId, actor: ActorKey): boolean {
     return this.#hosts.get(host)?.actors.has(actor) === true
+  }
+
+  noteEpoch({ key, epoch }: ShardInEpoch): void {
+    if (this.#epochs.get(key) !== epoch) this.#epochs.add(key, epoch)
+  }
+
+  /** True if the shard has moved, and its open calls have not queued for the new owner yet [moved-calls-go-together]. */
+  awaitsSweep({ key, epoch }: ShardInEpoch): boolean {
+    return this.isSweepDue && (this.#epochs.get(key) ?? epoch) !== epoch
   }
 
   /** `isLate`: the call was sent to `host` before, and its answer is overdue. Otherwise the call is *missing* at that host. */

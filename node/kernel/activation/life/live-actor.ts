@@ -36,6 +36,7 @@ import { OutputGate } from '../answers/output-gate.ts'
 import { answersRepeat } from '../answers/repeats.ts'
 import type { Branch } from '../branch/branch.ts'
 import { Transactions } from '../branch/transactions.ts'
+import { callerOf } from '../calls/admission.ts'
 import {
   type IncomingCall,
   isResumedAlone,
@@ -688,7 +689,13 @@ export class LiveActor {
     if (!this.#holdsSome) return undefined
     const [drain, { first, waiting }] = [this.#shardDrain, this.#pending]
     const mayPass = ({ frame }: MethodCall): boolean => !this.#knownTransactions?.holds(frame)
-    const isFree = (call: MethodCall): boolean => mayPass(call) && !drain?.holds(call.frame)
+    const heldCallers = new Set<string>() // Their later calls wait too, unless a move needs them [fifo-per-caller].
+    const isFree = (call: MethodCall): boolean => {
+      const { frame } = call
+      if (drain === undefined || drain.needs(frame)) return mayPass(call)
+      if (drain.holds(frame)) heldCallers.add(callerOf(frame))
+      return mayPass(call) && !heldCallers.has(callerOf(frame))
+    }
     const call = first && isFree(first) ? first : Iterator.from(waiting).find(isFree)
     return call && first && drain && this.log.absence === 'provisional' && mayPass(first) ? first : call
   }

@@ -86,8 +86,13 @@ export class Drain {
     return Math.max(runsSince, this.#since) + LAST_READS_MS - this.#clock.now()
   }
 
+  /** [needed-calls-pass] */
+  needs(frame: CallFrame): boolean {
+    return frame.chain.some(this.#isMoving)
+  }
+
   holds(frame: CallFrame): boolean {
-    if (frame.chain.some(this.#isMoving)) return false // [needed-calls-pass]
+    if (this.needs(frame)) return false
     const actorMs = this.#takesMs.get(frame.actor) ?? 0
     const methodMs = this.#methods.takesMs(frame) // [slow-methods-begin-elsewhere]
     const endsAt = this.#clock.now() + Math.max(actorMs, methodMs) + LONG_CALL_MS
