@@ -187,3 +187,52 @@ test('[changed-code-must-fit]: a rename is noticed once a release has removed th
   await deploy((flow) => flow.sleep('renamed', DAY))
   expect(await end()).toEqual(['pay', expect.stringContaining('this workflow has "cool off"')])
 })
+
+const scanAs = (name: string): Between => {
+  return (flow) => flow.step(name, does(name), ADDED).then(() => flow.sleep('cool off', DAY, ADDED))
+}
+const waitAs = (name: string): Between => {
+  return (flow) => flow.sleep(name, DAY, ADDED)
+}
+
+test.each<[string, Between, (name: string) => Between, string]>([
+  ['a step that has ended', scanAs('scan'), scanAs, 'pay,scan,renamed'],
+  ['an open sleep', waitAs('scan'), waitAs, 'pay'],
+])(
+  '[added-name-has-a-place]: the rename of %s fails, also after a restart',
+  async (_, first, named, seen) => {
+    const { deploy, end } = await begin(first)
+    await deploy(named('renamed'))
+    await deploy(named('renamed'))
+    expect(await end()).toEqual([seen, expect.stringContaining('asks for "renamed" instead')])
+  },
+)
+
+test('[added-name-has-a-place]: so does the rename of a step that was added behind the workflow', async () => {
+  const { deploy, end } = await begin(nothing)
+  for (const name of ['scan', 'renamed']) await deploy((flow) => flow.step(name, does(name), ADDED))
+  expect(await end()).toEqual(['pay,ship,scan,renamed', expect.stringContaining('this workflow has "scan"')])
+})
+
+const added = (...names: string[]): Between => {
+  return async (flow) => {
+    for (const name of names)
+      await (name === 'wait' ? flow.sleep(name, DAY, ADDED) : flow.step(name, does(name), ADDED))
+  }
+}
+
+test.each<[string, Between[], string]>([
+  ['an insertion before it', [added('scan', 'wait'), added('weigh', 'scan', 'wait')], 'scan,weigh'],
+  ['a rollback to an older one', [added('weigh', 'scan', 'wait'), added('scan', 'wait')], 'weigh,scan'],
+  [
+    'a rollback to a later one',
+    [added('weigh', 'scan', 'wait'), added('scan', 'wait', 'pack')],
+    'weigh,scan,pack',
+  ],
+])('[added-name-has-a-place]: %s is no rename', async (_, [first, next], seen) => {
+  const { mesh, deploy, end } = await begin(first!)
+  await deploy(next!)
+  await deploy(next!)
+  await mesh.advance('1 day')
+  expect(await end()).toEqual([`pay,${seen},ship,close`])
+})

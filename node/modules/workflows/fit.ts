@@ -6,6 +6,8 @@
 // - [added-name-may-go] Code may lack a name that is stored as `added`, whether that is open or has ended. Otherwise a rollback would
 //   fail the workflows that are in such a name. But if the name has failed or timed out, and the code lacks what has begun
 //   since, that may be a refund, and the code would go on to ship.
+// - [added-name-has-a-place] Nor may code lack such a name if it has begun another added name in its place: that is a rename. The new
+//   name does begin, because until it has ended, it looks like one that was inserted before the old one.
 
 import { decode } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -32,6 +34,8 @@ export class Fit {
   #unknown: string | undefined
   /** The code has asked for a stored name after `#unknown`. So `#unknown` may be a new name for any step in `#missed`. */
   #isAmongStored = false
+  /** By an added name, the one that has begun in its place [added-name-has-a-place]. */
+  readonly #successors = new Map<string, string>()
 
   constructor(steps: ReadonlyMap<string, StepEntry>) {
     this.#missed = new Map([...steps].filter(([, step]) => step.kind !== 'race' && !isReset(step)))
@@ -51,6 +55,17 @@ export class Fit {
     this.#unknown ??= name
   }
 
+  /** The stored added names that follow the outcome of `after`, and that the code has not asked for. */
+  missedAfter(after: string | undefined): readonly string[] {
+    const missed = this.#missed.values().filter((step) => step.isAdded && step.after === after)
+    return missed.map(({ name }) => name).toArray()
+  }
+
+  /** Notes that the code has `name`, which has begun in the place of `others`. */
+  replaces(name: string, others: readonly string[]): void {
+    for (const other of others) this.#successors.set(other, name)
+  }
+
   /** The error if the code does not fit, given how it has ended so far. Ask only after replaying all stored outcomes. */
   problem(end: 'returned' | 'cancelled' | undefined): Error | undefined {
     if (this.#unknown === undefined && end === undefined) return undefined
@@ -60,9 +75,9 @@ export class Fit {
         ? isDone && step.kind !== 'step'
         : hasSucceeded(step) && (isDone || (step.end.tick < this.#reached && !this.#isAmongStored))
     const missed = [...this.#missed.values()].find((step) =>
-      step.isAdded ? this.#hasLedAway(step) : !mayGo(step),
+      step.isAdded ? this.#successors.has(step.name) || this.#hasLedAway(step) : !mayGo(step),
     )
-    return missed && unfit(missed, this.#unknown)
+    return missed && unfit(missed, this.#successors.get(missed.name) ?? this.#unknown)
   }
 
   /** Whether names have begun after the error or the time-out of `step`, and the code asks for none of them [added-name-may-go]. */
