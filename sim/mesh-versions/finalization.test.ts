@@ -53,6 +53,21 @@ test('nothing is marked before an operator finalizes, and a peer that has gone b
   expect(status()).toMatchObject({ meshVersion: NEW, phase: 'current', waitsFor: [] })
 })
 
+test('after the rise, the registry has what a head of the last release has dropped from an admission', async () => {
+  const { at, mesh, upgradeAll, finalize, risen } = await meshOfLastRelease()
+  await upgradeAll()
+  const id = at.ids.findLast((each) => each !== at.head)!
+  const entryAtHead = () => at.driver(at.head).registry!.peers.get(id)!
+  const { capabilities, leaving: _, ...entry } = entryAtHead()
+  await mesh.await(at.driver(id).command({ kind: 'admit', entry, previous: [entry.boot] }))
+  await mesh.clock.run(2000)
+  expect([capabilities, entryAtHead().capabilities]).toEqual([expect.anything(), undefined])
+  await mesh.await(finalize())
+  await risen()
+  await mesh.clock.run(2000)
+  expect(entryAtHead().capabilities).toEqual(capabilities)
+})
+
 test.each(['returns', 'is removed'])(
   '[mark-before-rise] the rise waits for an absent peer until that %s',
   async (how) => {
