@@ -53,6 +53,13 @@ export const isOfOtherRelease = (
 ): versions is VersionRange =>
   versions !== undefined && (versions[1] < host.versions[0] || versions[0] > host.versions[1])
 
+/** The `versions` of a call whose method gives its inputs of `version` to `migrateWork`, as the batch of a pool does. */
+export const convertibleFrom = (version: number): VersionRange => [version, Number.MAX_SAFE_INTEGER]
+
+/** Whether `versions` are from {@link convertibleFrom}, and the class has their entry, as an older one may after a rollback. */
+export const isConvertedBy = ({ migrateWork }: ActorClass, [lowest, highest]: VersionRange): boolean =>
+  highest === Number.MAX_SAFE_INTEGER && migrateWork?.[lowest] !== undefined
+
 /** The refusal of a caller for which {@link isOfOtherRelease} is true. */
 export function otherRelease(
   actor: ActorKey,

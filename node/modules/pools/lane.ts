@@ -23,6 +23,7 @@ import { type OutageListener, postponedFor } from '../../kernel/call/retries.ts'
 import { NO_ARGUMENTS } from '../../kernel/call/target.ts'
 import { toFrame } from '../../kernel/messages/remote-error.ts'
 import { causeOf } from '../../kernel/task-queue/failed-work.ts'
+import { convertibleFrom } from '../../kernel/type/releases.ts'
 import { UNFIT_WORK } from '../../kernel/type/stored-work.ts'
 import { Backoff, NO_LIMIT_MS, sleep } from '../../ports/timing.ts'
 import type { Backlog, Item } from './backlog.ts'
@@ -185,7 +186,7 @@ export class Lane {
     return {
       method: 'workOnBatch',
       args: encode([batch]),
-      versions: [version, Number.MAX_SAFE_INTEGER], // A newer class converts the inputs itself.
+      versions: convertibleFrom(version),
       mustExist: true,
       ...(!this.#kind?.isIsolated && { timeoutMs: NO_LIMIT_MS }),
     }

@@ -519,6 +519,66 @@ describe('faults', () => {
     await expect(job.page()).rejects.toThrow('Read them with the newer class')
     expect(await collect(pool(mesh.node, Converting, 2).job('a').results())).toEqual([0, 200, 400, 600])
   })
+
+  test('[references-know-their-version]: also in the inputs and the results of a job', async () => {
+    class Purse extends Actor {
+      override state: { amount: number }
+      constructor(amount: number) {
+        super()
+        this.state = { amount }
+      }
+      amount(): number {
+        return this.state.amount
+      }
+    }
+    class InCents extends Purse {
+      static readonly version = 1
+      static readonly migrateWork = { 0: (work: StoredWork) => ({ ...work, args: [100 * work.args[0]] }) }
+    }
+    class Passer extends PoolWorker {
+      work(purse: { amount(): Promise<number> }) {
+        if (broken.has(0)) throw new RangeError('not yet')
+        return purse
+      }
+    }
+    const mesh = await start({ peers: 1, actors: { Passer, Purse } })
+    broken.add(0)
+    const job = await pool(mesh.node, Passer, 1).submit('a', [mesh.node.actor(Purse, 'new', 20)])
+    await ended(job)
+    await mesh.deploy({ actors: { Passer, Purse: InCents } })
+    broken.clear()
+    await job.retry()
+    await ended(job)
+    const [result] = (await job.page()).results
+    expect(await result?.value.amount()).toBe(2000)
+  })
+
+  test('after a rollback, a job waits until the older class converts its inputs', async () => {
+    class InCents extends Doubler {
+      static readonly version = 1
+      static downgrade(state: object): object {
+        return state
+      }
+    }
+    class Former extends Doubler {
+      static readonly migrateWork = { 1: (work: StoredWork) => ({ ...work, args: [work.args[0] / 100] }) }
+    }
+    const mesh = await start({ peers: 1, actors: { Doubler: InCents } })
+    broken.add(200)
+    const job = await pool(mesh.node, InCents, 1).submit('a', [200])
+    await ended(job)
+    await mesh.node.admin.actors.migrate('Doubler', { to: 0 })
+    await mesh.deploy({ actors: { Doubler } })
+    await job.retry()
+    await mesh.advance('2 min')
+    expect(await job.progress()).toMatchObject({
+      waitsFor: 'workers',
+      why: expect.stringContaining('migrateWork'),
+    })
+    await mesh.deploy({ actors: { Doubler: Former } })
+    await mesh.advance('2 min')
+    expect((await pool(mesh.node, Former, 1).job('a').page()).results).toEqual([{ index: 0, value: 4 }])
+  })
 })
 
 describe('bad input', () => {

@@ -11,9 +11,9 @@ import type { ActorClass, ActorContext } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { unfitValue } from '../../api/unfit-values.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
-import { argumentsIn } from '../../kernel/call/target.ts'
+import { StoredInit } from '../../kernel/call/target.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
-import { splitVersion, type WorkReader, workVersionOf } from '../../kernel/type/stored-work.ts'
+import { type WorkReader, workVersionOf } from '../../kernel/type/stored-work.ts'
 import { MAX_VALUE_BYTES } from './limits.ts'
 
 /** The most characters that a failure keeps of its error's message, and of its stack. */
@@ -62,9 +62,7 @@ export const decodeInput = (input: Uint8Array, makeRef: MakeRef): unknown =>
 
 /** Makes the references in a value through `node.actor` or `this.context.actor`. */
 export function refsThrough(owner: Pick<ActorContext, 'actor'>): MakeRef {
-  const makeRef: MakeRef = ({ type, name, init }) =>
-    owner.actor(type, name, ...(init.length === 0 ? [] : argumentsIn(splitVersion(init).args, makeRef)))
-  return makeRef
+  return ({ type, name, init }) => owner.actor(type, name, new StoredInit(init))
 }
 
 /** What the conversion of inputs and results needs to know of a worker's class. */
