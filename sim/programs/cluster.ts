@@ -19,7 +19,7 @@ import { isRecovered } from '../../testnet/in-process/recovered.ts'
 import { randomHex, seededRandom } from '../../testnet/random.ts'
 import type { SimBackup } from '../backup.ts'
 import { SimWorkers } from '../sim-worker.ts'
-import { classesOf } from './actors.ts'
+import { type Classes, classesOf, type Deployed } from './actors.ts'
 import { type Library, PRESENT } from './library.ts'
 import type { Program } from './program.ts'
 import { MESSAGE_MS, Time } from './time.ts'
@@ -47,6 +47,7 @@ export interface Process {
   readonly node: MeshNode
   /** The release of the app with which the process has started (marks.ts). */
   readonly release: number
+  readonly types: Classes
   readonly threads: SimWorkers
   /** The actors' clock. */
   readonly clock: PeerClock
@@ -67,8 +68,8 @@ export class Cluster {
   readonly time: Time
   readonly sim: SimMesh
   readonly hosts: readonly PeerId[]
-  /** From now on, a peer that starts gets the app's next release. */
-  hasRelease = false
+  /** The classes that a peer gets if it starts now. */
+  deployed: Deployed
   readonly #init: ClusterInit
   readonly #processes = new Map<PeerId, Process>()
   /** Peers reach each other if they are on the same side. Default 0. */
@@ -77,7 +78,9 @@ export class Cluster {
   #partitions = 0
 
   constructor(init: ClusterInit) {
-    const { seed, peers, jitters } = init.program
+    const { seed, peers, jitters, faults } = init.program
+    const change = faults.find(({ kind }) => kind === 'release' || kind === 'rollback')
+    this.deployed = change?.kind === 'rollback' ? 'next' : 'first'
     this.#init = init
     this.#library = init.first
     this.hosts = Array.from({ length: peers }, (_, index) => nameOf(index))
@@ -219,8 +222,8 @@ export class Cluster {
     const { id, driver, store } = peer
     const { program, jobs, log } = this.#init
     const { Runtime, BaseNode, NodeEventSource, ActorView } = this.#library
-    const release = Number(this.hasRelease)
-    const classes = Object.entries(classesOf(this.#library)[this.hasRelease ? 'next' : 'first'])
+    const release = Number(this.deployed === 'next')
+    const classes = Object.entries(classesOf(this.#library)[this.deployed])
     const types = Object.fromEntries(classes.filter(([name]) => this.#init.types.has(name)))
     const clock = this.time.clockOfProcess(START_AT)
     // The peers share one clock, which is never wrong. A driver would distrust each of its leaps for a while.
@@ -254,7 +257,16 @@ export class Cluster {
       actorView: new ActorView({ driver, runtime, clock }),
     })
     if (this.#library === PRESENT) guardMembers('node', node)
-    this.#processes.set(id, { peer, runtime, node, threads, clock, release, ended: Promise.withResolvers() })
+    this.#processes.set(id, {
+      peer,
+      runtime,
+      node,
+      threads,
+      clock,
+      release,
+      types,
+      ended: Promise.withResolvers(),
+    })
     this.#setWallClocks()
   }
 

@@ -4,9 +4,12 @@ import type { DeadLetter } from '../../node/api/dead-letters.ts'
 import { END, type Note, type Saw } from './note.ts'
 import type { Outcome } from './play.ts'
 import { everyOp, type Op, typeOf } from './program.ts'
+import type { Outage } from './world.ts'
 
 /** The other peers see the links of a killed process close well within this time. */
 const JUST_THEN_MS = 100
+/** More than it takes to store a record in a mesh without faults. */
+export const STORING_MS = 20
 /** The registry fences a killed caller within this time, also if it needs a new head for that. */
 const FENCING_MS = 3000
 
@@ -124,6 +127,13 @@ export class Evidence {
     const beganAt = this.outcome.world.threw.get(id)
     return (
       beganAt !== undefined && beganAt < this.outcome.told.get(id)!.at + (key ? FENCING_MS : JUST_THEN_MS)
+    )
+  }
+
+  /** Whether the caller's host has crashed before it could store that the call has not left. */
+  hasCrashedIn({ host, from, to }: Outage): boolean {
+    return this.outcome.faults.crashes.some(
+      ({ peer, at }) => peer === host && from <= at && at <= to + STORING_MS,
     )
   }
 

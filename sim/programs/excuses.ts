@@ -35,7 +35,7 @@ const BLIND_SPOTS = {
   'kept answer': 'a retry or a repeated key gives an answer that is older than those of later calls',
   'new attempt': 'work that has thrown, or that its host has lost unseen, asks again',
   'outage of a crashed host':
-    'a run on a crashed host hears that its call has not left, but the next host cannot know that',
+    'a run hears that its call has not left, but its host crashes before it has stored that',
   'closed connection': 'a connection may close at any fault',
 } as const
 

@@ -41,6 +41,8 @@ export class Faults {
   /** When the first one has struck, on the actors' clock. */
   firstAt = Number.POSITIVE_INFINITY
   readonly deletions: Deletion[] = []
+  /** Each peer that was killed, with the time on the actors' clock. */
+  readonly crashes: { readonly peer: PeerId; readonly at: number }[] = []
   /** For each restore, from when to when the answers of the mesh may have been taken back. On the actors' clock. */
   readonly undone: { readonly from: number; readonly to: number }[] = []
   /** By operation, how often it has begun. */
@@ -48,6 +50,8 @@ export class Faults {
   readonly #init: FaultsInit
   readonly #cluster: Cluster
   readonly #taken = new Set<PeerId>()
+  /** The end of the last release or rollback. An operator makes one at a time. */
+  #deployed: Promise<void> = Promise.resolve()
 
   constructor(init: FaultsInit) {
     this.#init = init
@@ -104,7 +108,11 @@ export class Faults {
       case 'deployment':
         return this.#take(fault, [host, ...hosts], (peers) => this.#deploy(peers))
       case 'release':
-        return this.#release(fault)
+      case 'rollback':
+        this.#deployed = this.#deployed.then(() =>
+          fault.kind === 'release' ? this.#release(fault) : this.#rollBack(fault),
+        )
+        return this.#deployed
       case 'restore':
         return this.#restore(fault)
       case 'finalization':
@@ -141,9 +149,16 @@ export class Faults {
     for (const peer of peers) this.#taken.delete(peer)
   }
 
+  #kill(peers: readonly PeerId[], losesPower: boolean | undefined): void {
+    for (const peer of peers) {
+      this.crashes.push({ peer, at: this.#cluster.time.now })
+      this.#cluster.kill(peer, losesPower)
+    }
+  }
+
   /** The peer `last` starts when the others have recovered without it. Until then, the registry lists its dead boot as live. */
   async #crash({ downMs, losesPower }: Fault, peers: PeerId[], last?: PeerId): Promise<void> {
-    for (const peer of peers) this.#cluster.kill(peer, losesPower)
+    this.#kill(peers, losesPower)
     if (downMs !== undefined) {
       await this.#cluster.recovered()
       await this.#cluster.time.sleep(downMs)
@@ -157,7 +172,7 @@ export class Faults {
   /** The peer `spared` is cut off while the others recover. So it is missing for a while, and then comes back with its open calls. */
   async #crashOthers({ losesPower }: Fault, peers: PeerId[], spared: PeerId | undefined): Promise<void> {
     const others = peers.filter((peer) => peer !== spared)
-    for (const peer of others) this.#cluster.kill(peer, losesPower)
+    this.#kill(others, losesPower)
     const heal = await this.#cluster.partition(peers.filter((peer) => peer === spared))
     const { time } = this.#cluster
     await time.withoutLeaps(time.sleep(MISSED_AFTER_MS))
@@ -186,8 +201,32 @@ export class Faults {
 
   /** The client gets the new classes last. */
   #release(fault: Fault): Promise<void> {
-    this.#cluster.hasRelease = true
-    return this.#takeAll(fault, this.#cluster.all, () => this.#deploy(this.#cluster.all))
+    this.#cluster.deployed = 'next'
+    return this.#takeAll(fault, this.#cluster.all, () => this.#replace(fault, this.#cluster.all))
+  }
+
+  /** The three steps of docs/operating/upgrades.md. */
+  async #rollBack(fault: Fault): Promise<void> {
+    const cluster = this.#cluster
+    if (cluster.deployed !== 'next') return
+    await this.#takeAll(fault, cluster.all, async () => {
+      const early = cluster.hosts.slice(1, 2)
+      cluster.deployed = 'former'
+      await this.#replace(fault, early)
+      const { node, types } = cluster.process(cluster.hosts[0]!)!
+      const downgrades = Object.keys(types).map((type) => node.admin.actors.migrate(type, { to: 0 }))
+      for (const { phase } of await cluster.time.withoutLeaps(Promise.all(downgrades)))
+        if (phase !== 'done') throw new Error(`a downgrade has ${phase}`)
+      await this.#replace(
+        fault,
+        cluster.all.filter((peer) => !early.includes(peer)),
+      )
+    })
+  }
+
+  /** Gives the peers the classes that are deployed now. */
+  #replace(fault: Fault, peers: readonly PeerId[]): Promise<void> {
+    return fault.force ? this.#crash({ ...fault, downMs: undefined }, [...peers]) : this.#deploy(peers)
   }
 
   /** Leaves the rest to the present code. */

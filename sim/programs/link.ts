@@ -5,7 +5,7 @@ import { type Op, type OpKind, type Program, type TypeName, typeOf } from './pro
 
 /** The code in which an operation stands. */
 interface Place {
-  readonly code: 'app' | 'method' | 'step' | 'hook'
+  readonly code: 'app' | 'method' | 'step' | 'hook' | 'worker'
   /** That of `actor`. The app is in row -1. */
   readonly row: number
   readonly actor?: string | undefined
@@ -14,8 +14,11 @@ interface Place {
   readonly isTop?: boolean
 }
 
+/** The only worker of the pool. */
+export const WORKER = 'Worker/pool-0'
+
 const COLUMNS = 'abc'
-const REQUESTS: readonly OpKind[] = ['call', 'send', 'read', 'cache', 'tally', 'message', 'job']
+const REQUESTS: readonly OpKind[] = ['call', 'send', 'read', 'cache', 'tally', 'message', 'job', 'work']
 
 const canTransact = (actor: string | undefined): boolean =>
   typeOf(actor) !== 'Own' && typeOf(actor) !== 'Isolated'
@@ -39,6 +42,7 @@ function linkScript(ops: readonly Op[], place: Place, program: Program): Op[] {
 }
 
 function targetOf(op: Op, row: number, place: Place, { types = [], upgrades }: Program): string {
+  if (op.kind === 'work') return WORKER
   const column = op.to ?? 0
   const wanted: TypeName = types[(row * COLUMNS.length + column) % types.length] ?? 'Plain'
   const joinsTransaction = place.inTransaction && op.kind !== 'send'
@@ -48,6 +52,7 @@ function targetOf(op: Op, row: number, place: Place, { types = [], upgrades }: P
 }
 
 function isAllowed({ kind }: Op, { code, actor, inTransaction, isTop }: Place): boolean {
+  if (code === 'worker') return kind === 'nap' || kind === 'throw'
   const hasState = code === 'method' || code === 'hook'
   switch (kind) {
     case 'call':
@@ -112,6 +117,8 @@ function placeInside(op: Op, row: number, outer: Place): Place {
       return { code: 'method', row, actor, inTransaction: op.transaction, isTop: true }
     case 'message':
       return { code: 'hook', row, actor }
+    case 'work':
+      return { code: 'worker', row, actor }
     case 'step':
       return { code: 'step', row, actor, isTop: true }
     case 'transaction':

@@ -5,11 +5,12 @@ import type { DeadLetter } from '../../node/api/dead-letters.ts'
 import type { Job } from '../../node/api/definition.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { ARCHIVE, type Archived, type Data } from './actors.ts'
-import { App, type Told } from './app.ts'
+import { App, poolOf, type Told } from './app.ts'
 import { CLIENT, Cluster, JOB_CRON } from './cluster.ts'
 import { Faults } from './faults.ts'
 import { type Library, lastLibrary, PRESENT } from './library.ts'
-import { link } from './link.ts'
+import { link, WORKER } from './link.ts'
+import { checkMark, checkState, type Marked } from './marks.ts'
 import { seenError } from './note.ts'
 import { everyOp, type Op, type Program, typeOf } from './program.ts'
 import { refOf } from './script.ts'
@@ -39,7 +40,7 @@ export interface Outcome {
   /** The letters that the mesh has agreed to retry. */
   readonly retried: readonly DeadLetter[]
   readonly world: World
-  readonly faults: Pick<Faults, 'struck' | 'firstAt' | 'deletions' | 'undone' | 'begun'>
+  readonly faults: Pick<Faults, 'struck' | 'firstAt' | 'deletions' | 'crashes' | 'undone' | 'begun'>
   /** What has not ended, or has ended with an error that nothing explains. */
   readonly troubles: readonly string[]
   readonly events: number
@@ -96,7 +97,7 @@ class Play {
         log(`${actor ? `${peer}: ${actor}` : 'the app'} begins ${op.id}`)
         cluster.time.stirred()
         this.#beginnings++
-        if (actor) this.#actors.add(actor)
+        if (actor && actor !== WORKER) this.#actors.add(actor)
         this.#faults.begins(op, actor ?? op.actor, peer as PeerId | undefined)
       },
       nap: (ms, peer) => cluster.time.sleep(ms, peer === undefined ? undefined : processOf(peer)!.clock),
@@ -151,7 +152,37 @@ class Play {
   async #collect(): Promise<Pick<Outcome, 'archived' | 'states' | 'kv' | 'letters'>> {
     const archived = (await refOf(this.#node, ARCHIVE)['dump']!()) as Archived[]
     const [states, kv] = await Promise.all([this.#states(), this.#increments()])
+    await this.#checkMarks(states)
     return { archived, states, kv, letters: await this.#node.admin.deadLetters.list() }
+  }
+
+  /** Reads the values that no method has got since the last release: in states, in the jobs of the pool, and in references. */
+  async #checkMarks(states: ReadonlyMap<string, Data>): Promise<void> {
+    const { release } = this.#cluster.process(CLIENT)!
+    for (const state of states.values()) checkState('a state', state, release)
+    const references = [...states.values()].flatMap(({ changes }) =>
+      changes.map(({ reference }) => reference),
+    )
+    for (const op of this.#ops) if (op.kind === 'work') references.push(...(await this.#readJob(op)))
+    if (!this.#faults.struck.some((kind) => kind === 'release' || kind === 'rollback')) return
+    // A read of a missing actor runs its constructor at another place than a write.
+    for (const method of ['dump', 'ping'])
+      await Promise.all(references.filter((each) => each !== undefined).map((each) => each[method]!()))
+  }
+
+  /** Checks that the job's only input has one outcome. Resolves with the references in that. */
+  async #readJob({ id }: Op): Promise<Marked['reference'][]> {
+    if (this.#app.told.get(id)?.error !== undefined) return []
+    const client = this.#cluster.process(CLIENT)!
+    const job = poolOf(client).job(id)
+    const results = (await job.page()).results.map(({ value }) => value)
+    const failed = (await job.failures()).map(({ input }) => input)
+    for (const result of results) checkMark('a result of a pool', result, client.release)
+    for (const input of failed) checkMark('a failed input of a pool', input, client.release)
+    const outcomes = [...results, ...failed]
+    if (outcomes.length !== 1)
+      this.#troubles.push(`an input of a pool has not one outcome: ${JSON.stringify(await job.progress())}`)
+    return [...outcomes.map(({ reference }) => reference), ...results.map(({ ofInput }) => ofInput)]
   }
 
   #track(work: Promise<void>): void {

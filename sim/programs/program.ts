@@ -46,6 +46,8 @@ export type OpKind =
   | 'transaction'
   | 'message'
   | 'job'
+  // A job of a `PoolWorker`, whose only input is the script.
+  | 'work'
 
 /** One operation. A missing field means the plainest form, so shrinking only has to delete fields. */
 export interface Op {
@@ -67,15 +69,18 @@ export interface Op {
 
   /** A `derived` key follows from `context.idempotencyKey`. */
   readonly key?: 'fixed' | 'derived' | undefined
-  /** The caller repeats a keyed call: if it got no answer, or after any error, like a client that has missed the error. */
-  readonly again?: 'unanswered' | 'failed' | undefined
+  /**
+   * The caller repeats a keyed call: if it got no answer, or after any error, like a client that has missed the error.
+   * `later`: the app misses even a result, and asks again after some minutes.
+   */
+  readonly again?: 'unanswered' | 'failed' | 'later' | undefined
   readonly transaction?: true | undefined
   readonly timeoutMs?: number | undefined
   readonly attempts?: number | undefined
   readonly catches?: true | undefined
   /** If the call throws, its caller refunds what its earlier calls have paid, and throws too. */
   readonly refunds?: true | undefined
-  /** The call makes a new actor, and passes its input to the constructor. */
+  /** The call or the send makes a new actor, and passes its input to the constructor. */
   readonly creates?: true | undefined
   /** The method goes on without waiting for the call. */
   readonly unawaited?: true | undefined
@@ -130,6 +135,7 @@ export const FAULTS = [
   'leave',
   'deployment',
   'release',
+  'rollback',
   'lost thread',
   'restart of actor',
   'deletion of actor',
@@ -149,7 +155,7 @@ export interface Fault {
   readonly events?: number | undefined
   /** How long a peer stays away after the others have recovered. Without it, a crashed peer starts again at once. */
   readonly downMs?: number | undefined
-  /** For the restart or the deletion of an actor. */
+  /** For the restart or the deletion of an actor. In a release or a rollback, the peers crash instead of leaving. */
   readonly force?: true | undefined
   /** A crash loses the writes that are not synced. */
   readonly losesPower?: true | undefined
@@ -168,6 +174,7 @@ export interface Program {
   readonly types?: readonly TypeName[] | undefined
   /** They run beside each other. */
   readonly app: readonly Op[]
+  /** If a rollback is listed before any release, the mesh begins with the app's next release. */
   readonly faults: readonly Fault[]
   /** Each message and each write takes a random time, and not the average. */
   readonly jitters?: true | undefined

@@ -13,6 +13,6 @@ test(`${SEEDS} random programs keep the guarantees, also through an upgrade from
   expect(failures.join('\n')).toBe('')
   expect(programs).toBe(SEEDS)
   expect([...faults.keys()]).toEqual(
-    expect.arrayContaining(['restore', 'lost thread', 'crash, in an upgrade']),
+    expect.arrayContaining(['restore', 'rollback', 'lost thread', 'crash, in an upgrade']),
   )
 })

@@ -1,12 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { peerId } from '../../mesh/ids.ts'
 import { check, judge } from './check.ts'
 import { STATED, verdictOf } from './excuses.ts'
 import { programOf } from './grammar.ts'
 import { type Outcome, play } from './play.ts'
-import { everyOp, type Op, type Program } from './program.ts'
+import { everyOp, type Fault, type Op, type Program } from './program.ts'
 import { runSeries } from './series.ts'
 import { shrink } from './shrink.ts'
+import { VOTE_IS_DECIDED } from './sketches.ts'
 
 /** Always the same seeds. `npm run sim:programs` runs others. */
 const SEEDS = 15
@@ -315,26 +317,65 @@ test.each<[string, string, Op]>([
 const OUTLASTS_RELEASE: Op = { kind: 'nap', id: 'nap', ms: 28_000 }
 const step = (id: string, ...ops: Op[]): Op => ({ kind: 'step', id, ops })
 
-test.each<[string, Op]>([
-  [
-    'an answer of once',
-    { kind: 'send', id: 'send', ops: [{ kind: 'pay', id: 'pay', once: true }, OUTLASTS_RELEASE] },
-  ],
-  ['the data of a connection', { kind: 'message', id: 'message', ops: [OUTLASTS_RELEASE] }],
-  [
-    'the result of a step',
+const MARK: Op = { kind: 'nap', id: 'nap' }
+const THROW: Op = { kind: 'throw', id: 'throw' }
+const LATER_ALARM: Op = { kind: 'alarm', id: 'alarm', ms: 60_000 }
+const send = (...ops: Op[]): Op => ({ kind: 'send', id: 'send', ops })
+const TRIGGER = call('trigger', { to: 2, ms: 1000, ops: [MARK] })
+
+/** The app's requests that keep each kind of value stored until the operation `nap` begins. */
+const STORED: Readonly<Record<string, readonly Op[]>> = {
+  'an answer of once': [send({ kind: 'pay', id: 'pay', once: true }, OUTLASTS_RELEASE)],
+  'the answer of a nested call': [send(call('write'), OUTLASTS_RELEASE)],
+  'the data of a connection': [{ kind: 'message', id: 'message', ops: [OUTLASTS_RELEASE] }],
+  'a workflow': [
     call('start', {
       ops: [{ kind: 'flow', id: 'flow', ops: [step('first'), step('second', OUTLASTS_RELEASE)] }],
     }),
   ],
-])('%s does not reach the next release with its old mark', async (_, op) => {
-  const { findings, outcome } = await check({
-    seed: 1,
-    peers: 1,
-    app: [op],
-    faults: [{ kind: 'release', at: 'nap' }],
-  })
-  expect([findings, outcome?.faults.struck]).toEqual([[], ['release']])
+  'a state with an alarm': [call('create', { creates: true, ops: [LATER_ALARM] }), TRIGGER],
+  'a checkpoint': [call('long', { ops: [{ kind: 'checkpoint', id: 'checkpoint' }, OUTLASTS_RELEASE] })],
+  'a send that becomes a dead letter': [{ ...send(MARK, THROW), creates: true }],
+  'the result of a key': [
+    call('keyed', { key: 'fixed', again: 'later' }),
+    { kind: 'transaction', id: 'transaction', key: 'fixed', again: 'later', ops: [call('part', { to: 1 })] },
+    TRIGGER,
+  ],
+  'a job of a pool': [
+    { kind: 'work', id: 'done' },
+    { kind: 'work', id: 'failed', ops: [THROW] },
+    { kind: 'work', id: 'running', ms: 1000, ops: [OUTLASTS_RELEASE] },
+  ],
+}
+
+async function expectRightMarks(app: readonly Op[], fault: Fault, peers = 1): Promise<void> {
+  const { findings, outcome } = await check({ seed: 1, peers, app, faults: [fault], retriesLetters: true })
+  expect([findings, outcome?.faults.struck]).toEqual([[], [fault.kind]])
+}
+
+test.each(Object.entries(STORED))(
+  'a value does not reach the next release with its old mark, in %s',
+  (_, app) => expectRightMarks(app, { kind: 'release', at: 'nap', force: true }),
+)
+
+test.each(Object.entries(STORED))(
+  'no mark of the next release outlasts a rollback, in %s',
+  { tags: 'night' },
+  (_, app) => expectRightMarks(app, { kind: 'rollback', at: 'nap' }),
+)
+
+test('the send and the alarm of a vote are converted if it outlasts its release', {
+  tags: 'night',
+}, async () => {
+  const app = [
+    call('transaction', { transaction: true, ops: [call('part', { ops: [LATER_ALARM, send()] })] }),
+  ]
+  for (const shift of [0, -8, 8])
+    await expectRightMarks(
+      app,
+      { kind: 'release', at: 'send', force: true, events: VOTE_IS_DECIDED + shift },
+      3,
+    )
 })
 
 test('a program that is printed and read again has the same run', async () => {
@@ -404,6 +445,19 @@ test('a retry sees a read turn true, also after a once, and the oracle notices a
   expect(outcome.world.staleAnswers.get('ask')).toBe(0)
   outcome.world.staleAnswers.set('ask', 1)
   expect(judge(outcome).findings).toEqual([{ kind: 'a retry has got a stale answer', about: 'ask' }])
+})
+
+test('only a crash of its own host excuses a rerun that is bound by a call which has not left', async () => {
+  const outcome = await play({ seed: 1, peers: 1, app: [send(call('write'))], faults: [] })
+  const letter = { kind: 'send', code: 'AMBIGUOUS_RERUN', args: [{ id: 'send' }], at: Infinity } as never
+  outcome.world.outages.set('write', [{ host: 'own', from: 100, to: 200 }])
+  const findingsAfter = (peer: string, at: number): number => {
+    const faults = { ...outcome.faults, struck: ['crash' as const], crashes: [{ peer: peerId(peer), at }] }
+    return judge({ ...outcome, faults, first: { at: 0, letters: [letter] } }).findings.length
+  }
+  expect([findingsAfter('own', 150), findingsAfter('other', 150), findingsAfter('own', 5000)]).toEqual([
+    0, 1, 1,
+  ])
 })
 
 test('an excuse counts if the outcome needs it, and of two that overlap, one does', () => {

@@ -3,7 +3,7 @@
 
 import type { ActorContext, AnyRef } from '../../node/api/actor.ts'
 import type { CallOptions } from '../../node/api/call-options.ts'
-import { checkMark, marked } from './marks.ts'
+import { checkMark, checkState, type Marked, type MarkedState, marked, withReference } from './marks.ts'
 import { bytesOf, type Note, type Saw, type Seen, seenError, THROWN } from './note.ts'
 import { everyOp, type Op } from './program.ts'
 import { stage, type World } from './world.ts'
@@ -13,6 +13,16 @@ export type Mesh = Pick<ActorContext, 'actor' | 'kv' | 'index' | 'states' | 'cha
 
 /** What a method returns. */
 export type Result = [note: Note, padding: Uint8Array, release: number]
+
+/** What a read returns. */
+export interface Answer extends Marked {
+  readonly value: number
+}
+
+/** The argument of a constructor. */
+export interface Init extends Marked {
+  readonly input: number | undefined
+}
 
 export interface ScriptInit {
   /** That of the method, the step or the transaction. */
@@ -61,12 +71,17 @@ export async function callOnce(
   input: number,
   options: { readonly timeoutMs: number | undefined; readonly idempotencyKey: string | undefined },
 ): Promise<Note> {
-  const ref = op.creates ? refOf(mesh, op.actor, input) : refOf(mesh, op.actor)
+  const ref = op.creates ? refOf(mesh, op.actor, { id: op.id, input }) : refOf(mesh, op.actor)
   const args = [op, op.creates ? undefined : input, bytesOf(op.id, op.kb)]
   stage.world.calledBy.getOrInsert(op.id, new Set()).add(release)
   const [note, , mark] = (await ref.with(options as CallOptions)[methodOf(op)]!(...args)) as Result
   checkMark('the result of a call', { release: mark }, release)
   return note
+}
+
+export function send(mesh: Pick<Mesh, 'actor'>, release: number, op: Op, input?: number): Promise<unknown> {
+  const ref = op.creates ? refOf(mesh, op.actor, marked({ input }, release)) : refOf(mesh, op.actor)
+  return ref.send[methodOf(op)]!(withReference(mesh, op, release), input)
 }
 
 async function microtasks(count: number): Promise<void> {
@@ -137,8 +152,8 @@ export class Script {
       case 'cache':
         return this.#fillCache(op)
       case 'tally':
-        return refOf(this.#init.mesh, op.actor)['tally']!(this.#world.draw()).then((notes) => ({
-          tallied: Number(notes),
+        return refOf(this.#init.mesh, op.actor)['tally']!(this.#world.draw()).then((answer) => ({
+          tallied: this.#valueOf(answer),
         }))
       case 'create':
         return this.#create(op)
@@ -193,12 +208,14 @@ export class Script {
   #send(op: Op, input: number): Promise<Seen> {
     const tick = this.#world.tick()
     const { mesh, release } = this.#init
-    return refOf(mesh, op.actor).send[methodOf(op)]!(marked(op, release), input).then(() => ({ input, tick }))
+    return send(mesh, release, op, input).then(() => ({ input, tick }))
   }
 
   async #call(op: Op, given: number): Promise<Seen> {
     const input = op.varies ? this.#world.draw() : op.ignoresInput ? 0 : given
     const unstored = [...this.#unstored]
+    const { around, outages } = this.#world
+    const from = around.now()
     this.#saw[op.id] = { input, isOpen: true }
     try {
       const note = await this.#callAndRepeat(op, input)
@@ -211,9 +228,8 @@ export class Script {
       this.#saw[op.id] = { ...seen, input }
       if (this.#isRunning) this.#world.heard.add(op.id)
       if (!this.#hasEnded && seen.error === 'CALL_EXPIRED') this.#world.hasExpiredCall = true
-      const { outages } = this.#world
       if (seen.executed === 'no' && UNANSWERED.includes(seen.error))
-        outages.set(op.id, (outages.get(op.id) ?? 0) + 1)
+        outages.getOrInsert(op.id, []).push({ host: this.#init.context?.peer, from, to: around.now() })
       if (op.refunds && (error as Error).message === THROWN) this.#refund()
       // The guide says to pass that error on, because the transaction is over.
       if (!op.catches || seen.error === 'TRANSACTION_ABORTED') throw error
@@ -262,24 +278,23 @@ export class Script {
   async #count(op: Op): Promise<number> {
     const mesh = this.#meshOf(op)
     const [type, name] = nameOf(op.actor)
-    const countOf = (state: unknown): number => (state as { notes: Note[] } | undefined)?.notes.length ?? 0
     switch (op.by) {
       case 'price':
-        return Number(await refOf(mesh, op.actor)['price']!())
+        return this.#valueOf(await refOf(mesh, op.actor)['price']!())
       case 'ready':
-        return Number(await refOf(mesh, op.actor)['isReady']!(op))
+        return this.#valueOf(await refOf(mesh, op.actor)['isReady']!(op))
       case 'states':
-        return countOf((await mesh.states(type, [name]))[0])
+        return this.#countOf((await mesh.states(type, [name]))[0])
       case 'index':
         return Number((await mesh.index(type, 'count').get(name))?.value ?? 0)
       case 'changes': {
         let count = 0
         for await (const change of mesh.changes(type, { follow: false }))
-          if (change.name === name) count = countOf(change.state)
+          if (change.name === name) count = this.#countOf(change.state)
         return count
       }
       case 'watch':
-        for await (const count of refOf(mesh, op.actor).watch['count']!()) return Number(count)
+        for await (const answer of refOf(mesh, op.actor).watch['count']!()) return this.#valueOf(answer)
         throw new Error('the watch has ended without a value')
       case 'admin':
         await this.#node.admin.deadLetters.drop([])
@@ -287,8 +302,19 @@ export class Script {
       case 'hasActor':
         return Number(await this.#node.hasActor(type, name))
       default:
-        return Number(await refOf(mesh, op.actor)['count']!())
+        return this.#valueOf(await refOf(mesh, op.actor)['count']!())
     }
+  }
+
+  #valueOf(answer: unknown): number {
+    checkMark('the answer of a read', answer as Answer, this.#init.release)
+    return (answer as Answer).value
+  }
+
+  #countOf(given: unknown): number {
+    const state = given as (MarkedState & { readonly notes: readonly Note[] }) | undefined
+    if (state) checkState('the state from a query', state, this.#init.release)
+    return state?.notes.length ?? 0
   }
 
   async #fillCache(op: Op): Promise<void> {

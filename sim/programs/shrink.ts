@@ -38,7 +38,7 @@ function* smallerObjects<T extends object>(object: T): Generator<T> {
   }
 }
 
-const OF_APP: readonly OpKind[] = ['call', 'send', 'transaction', 'message', 'job']
+const OF_APP: readonly OpKind[] = ['call', 'send', 'transaction', 'message', 'job', 'work']
 const isRunnable = ({ app }: Program): boolean => app.every(({ kind }) => OF_APP.includes(kind))
 
 /** Generates one given program. The context of a value is the place of the candidate that it came from. */

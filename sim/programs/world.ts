@@ -11,6 +11,13 @@ export interface Booking {
   isRefunded: boolean
 }
 
+/** A call that has not left its caller's `host`: when it was made, and when it has failed. On the actors' clock. */
+export interface Outage {
+  readonly host: string | undefined
+  readonly from: number
+  readonly to: number
+}
+
 /** Books each key once, as a real payment service does. */
 export class Bank {
   /** By the ID of the operation, and by key. */
@@ -69,8 +76,8 @@ export class World {
   readonly answered = new Set<string>()
   /** Those of them that have run again afterwards. */
   readonly ranAgain = new Set<string>()
-  /** By call, how often it has got no answer, and was not executed. */
-  readonly outages = new Map<string, number>()
+  /** By call, each time that it has got no answer, and was not executed. */
+  readonly outages = new Map<string, Outage[]>()
   /** By operation, when its method has begun, on the actors' clock. */
   readonly beganAt = new Map<string, number[]>()
   /** By operation, the tick at which a run has first made its last note. A checkpoint's is under `<id> <part>`. */
