@@ -214,7 +214,7 @@ export class ChangeFeed {
         next?.catch(() => {}) // The reader may leave before it comes to these blocks.
         if (asking.isBackground) await mesh.background.spendAwaited('backfill', (scanned.to - from) / 2)
         for (const [actor] of scanned.mentions) how.onMention?.(actor)
-        const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention))
+        const mentions = scanned.mentions.filter((mention) => this.#isNew(ordinal, mention, how))
         yield* this.#batches(mentions, { cut: goal.cut, at: [ordinal, scanned.to] }, asking, early)
         from = scanned.to
         this.cursor = {
@@ -501,12 +501,18 @@ export class ChangeFeed {
     this.#written.raise()
   }
 
-  #isNew(ordinal: number, [actor, , incarnation, sequence, block, entry, changedAt]: Mention): boolean {
+  #isNew(
+    ordinal: number,
+    [actor, , incarnation, sequence, block, entry, changedAt]: Mention,
+    { want }: PassOptions,
+  ): boolean {
     const { read, known } = this.cursor!
     if (offsetOf(block, entry) < reachOf(read, ordinal)) return false
     const [its, given = 0] = this.#ahead.get(actor) ?? []
     if (its !== incarnation || sequence >= given) this.#ahead.delete(actor)
     if (its === incarnation && sequence <= given) return false
+    // The records of a provisional actor are no changes for a reader. But a rollback that left out its state would block its name.
+    if (want.kind === 'converted') return true
     return changedAt === undefined || !covers(known, changedAt) // [copies-are-no-changes]
   }
 
