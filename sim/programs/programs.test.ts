@@ -259,6 +259,36 @@ test.each<[string, Program]>([
     },
   ],
   [
+    'a rollback also takes back the state of a sleeping actor whose first call is half done',
+    {
+      seed: 1,
+      peers: 1,
+      types: ['Sleepy'],
+      app: [
+        {
+          kind: 'send',
+          id: 'send',
+          ops: [
+            call('first', {
+              key: 'fixed',
+              catches: true,
+              ops: [
+                { kind: 'kv', id: 'increment' },
+                { kind: 'throw', id: 'throw' },
+              ],
+            }),
+            { kind: 'nap', id: 'nap', ms: 200 },
+            { kind: 'throw', id: 'last' },
+          ],
+        },
+      ],
+      faults: [
+        { kind: 'rollback', at: 'nap', events: 13 },
+        { kind: 'release', at: 'nap' },
+      ],
+    },
+  ],
+  [
     '[deletion-reports-half-done]: a send that a deletion ends at a checkpoint leaves a letter',
     {
       seed: 282,
@@ -344,7 +374,7 @@ const STORED: Readonly<Record<string, readonly Op[]>> = {
   'a job of a pool': [
     { kind: 'work', id: 'done' },
     { kind: 'work', id: 'failed', ops: [THROW] },
-    { kind: 'work', id: 'running', ms: 1000, ops: [OUTLASTS_RELEASE] },
+    { kind: 'work', id: 'running', ms: 1000, ops: [{ kind: 'nap', id: 'pause', ms: 25 }, OUTLASTS_RELEASE] },
   ],
 }
 
