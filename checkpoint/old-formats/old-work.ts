@@ -16,6 +16,10 @@
 //   calls. If it has asked for no write, its retry keeps the IDs. Otherwise it gets no retry, like any work that has changed an actor.
 // - [old-write-is-not-replaced] A write is refused if the target has another one in its place, as after a change of the code or of
 //   an argument. Its work then becomes a dead letter.
+// - [old-read-ends-new-writes] The first run's reads are not stored, so a rerun that reads may take another branch, and pay from
+//   another account. After a read, a write is therefore refused unless its target knows it, and the work becomes a dead letter.
+// - [unbegun-old-send-runs] That does not hold for a send which has never begun. Both releases began a send only after the one before
+//   it had a record at their target, and recorded each that called an actor. So if one calls an actor now, no later one has begun.
 // - [old-results-stay] No low-water mark passes the number of an old send, and no trail of old work counts as void. Otherwise the
 //   results of its earlier writes could no longer be found.
 
@@ -30,6 +34,10 @@ export interface OldRoot {
   readonly caller: CallerId
   readonly n: number
   readonly path: string
+  /** The old release has never begun the work [unbegun-old-send-runs]. */
+  readonly isUnbegun?: true | undefined
+  /** The run that makes this call has read something before [old-read-ends-new-writes]. */
+  readonly followsRead?: true | undefined
 }
 
 export const OLD_NAMINGS: Readonly<Record<OldRelease, OldNaming>> = {

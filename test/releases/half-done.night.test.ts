@@ -46,6 +46,18 @@ const SPECIAL_PIECES: readonly Piece[] = [
 const THROWING_PIECES = ['send', 'alarm', 'step'].map(
   (kind): Piece => ({ name: `${kind} that throws at first`, point: 'deep', begin: KINDS[kind]! }),
 )
+/** The rerun reads anew [old-read-ends-new-writes]. The first run has stopped before its first write, so a retry is harmless. */
+const READING_PIECES = ['send', 'alarm', 'step'].map(
+  (kind): Piece => ({ name: `${kind} that reads`, point: 'before', begin: KINDS[kind]! }),
+)
+/** The first send has written, and its rerun takes another branch. The others have never begun [unbegun-old-send-runs]. */
+const BRANCHING: Piece = {
+  name: 'branching',
+  point: 'between',
+  async begin(peer, name) {
+    for (const entry of QUEUED) await send('branch', entry)(peer, name)
+  },
+}
 const FURTHER_CHECKPOINT: Piece = { name: 'further checkpoint', point: 'deep', begin: send('computeTwice') }
 
 describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => {
@@ -70,6 +82,7 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
       options: { dataDir },
       payments: `${dataDir}.payments`,
       stops,
+      reading: READING_PIECES.map(({ name }) => name),
     })
     peers.push(peer)
     await peer.serving
@@ -86,7 +99,14 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
   }
 
   beforeAll(async () => {
-    const all = [...pieces, ...THROWING_PIECES, ...SPECIAL_PIECES, ...(is05 ? [FURTHER_CHECKPOINT] : [])]
+    const all = [
+      ...pieces,
+      ...THROWING_PIECES,
+      ...READING_PIECES,
+      BRANCHING,
+      ...SPECIAL_PIECES,
+      ...(is05 ? [FURTHER_CHECKPOINT] : []),
+    ]
     const others = { 'interrupted send': 'deep', 'interrupted call': 'deep', restored: 'before' } as const
     const peer = await start(release, 'killed', { ...stopsOf(all), ...others })
     if (is05) await restoreWorkflow(peer)
@@ -136,16 +156,22 @@ describe.each(['0.5', '0.4'] as const)('the half-done work of %s', (release) => 
         'throws in the middle': expect.stringContaining('so it is not retried'),
         'cancelled alarm': expect.stringContaining('was then cancelled'),
         'interrupted send': expect.any(String),
+        ...Object.fromEntries(
+          [...READING_PIECES, BRANCHING].map(({ name }) => [
+            name,
+            expect.stringContaining('has read something anew'),
+          ]),
+        ),
         ...(is05 && { restored: expect.stringContaining('a restore has brought this workflow back') }),
       })
-      return list.filter(({ name }) => name !== 'changed' && name !== 'throws in the middle')
+      return list.filter(({ name }) => !['changed', 'throws in the middle', 'branching'].includes(name))
     })
     await has('throws in the middle', ['in the middle'], [])
     await has('changed', [`written by ${release}`], [])
-    await peer.at(
-      'node.admin.deadLetters.retry',
-      letters.map(({ id }) => id),
-    )
+    await has('branching', QUEUED, [])
+    await has('branching, spare', [], [])
+    for (const { id, name } of letters)
+      await peer.at('node.admin.deadLetters.retry', [id], { force: name.endsWith('that reads') })
     for (const { name } of letters) await has(name, ALL_WRITES)
 
     expect(await peer.call('Root', 'interrupted call', 'impatient', [], KEYED)).toBe('interrupted call')
@@ -218,6 +244,7 @@ test('[old-work-noted-first] a backup and a new archive from the first moments o
       options,
       payments: `${dataDir}.payments`,
       stops,
+      reading: [],
     })
     peers.push(peer)
     await peer.serving

@@ -61,6 +61,17 @@ describe.each(['0.5', '0.4'] as const)('work of %s', (release) => {
       expect(seedsOf(next, [WRITE])[0]?.old).toBeUndefined()
   })
 
+  test('[old-read-ends-new-writes]: only a write that follows a read is in doubt, unless its work has never begun', () => {
+    const followsRead = (root: Seed['old'], hasRead: boolean) => {
+      const calls = new NestedCalls({ seed: () => ({ ...seed, old: root }) })
+      if (hasRead) calls.asked({ title: 'T/b.get' })
+      return calls.begin({ target, ...WRITE }, requestOf({ target, ...WRITE })).old?.followsRead
+    }
+    expect(followsRead(old, true)).toBe(true)
+    expect(followsRead({ ...old, followsRead: true }, false)).toBeUndefined()
+    expect(followsRead({ ...old, isUnbegun: true }, true)).toBeUndefined()
+  })
+
   test('[old-write-is-not-replaced]: a write may come in another order, but no other write in its place', () => {
     const [one, two] = pathsOf(1, 2) as [string, string]
     const compare = (...amounts: number[]) =>

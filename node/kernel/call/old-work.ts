@@ -25,19 +25,47 @@ export function seedAtRoot({ oldReleaseOf }: OldNumbers, seed: Seed, { caller, n
   return release === undefined ? seed : { ...seed, old: { release, caller, n, path } }
 }
 
+/**
+ * For each host, by a sender and its target, the first old send that has run there and called an actor [unbegun-old-send-runs]. Not
+ * in the target's log, because a send that fails discards a provisional actor.
+ */
+const firstCallingSends = new WeakMap<object, Map<string, number>>()
+
+const queueOf = ({ id, actor }: CallFrame): string => `${id.caller} ${actor}`
+
+/** Whether the frame delivers a send or an alarm of 0.5 or 0.4. The retry of a dead letter has another ID than its root. */
+export const isOldRoot = ({ id, seed: { old } }: CallFrame): boolean =>
+  id.path === '' && old?.caller === id.caller && old.n === id.n
+
+/** Notes that the old send in `frame` calls an actor, which shows that later sends of its queue have never begun. */
+export function noteCallOfOldSend(host: object, frame: CallFrame): void {
+  firstCallingSends.getOrInsert(host, new Map()).getOrInsert(queueOf(frame), frame.id.n)
+}
+
+/** The frame of an old send, with `isUnbegun` if an earlier send has shown that. */
+export function withProofOfNoRun(host: object, frame: CallFrame): CallFrame {
+  const { id, seed } = frame
+  const first = firstCallingSends.get(host)?.get(queueOf(frame)) ?? id.n
+  return seed.old && id.n > first
+    ? { ...frame, seed: { ...seed, old: { ...seed.old, isUnbegun: true } } }
+    : frame
+}
+
 /** The seed of the next nested call of old work, whose `old` is that call's ID. `count` numbers the occurrences of a text. */
 export function oldSeedOf(
   { id: seedId, at, throws = 0 }: Seed,
-  root: OldRoot,
+  { followsRead: _ofCaller, ...root }: OldRoot,
   count: (text: string) => number,
   { target, method, args, key }: Pick<CallFrame, 'method' | 'args' | 'key'> & { readonly target: Target },
+  hasRead: boolean,
 ): Seed {
   const isRead = target.info?.readOnly.has(method) === true
   const { path, seedText } = OLD_NAMINGS[root.release].name(
     { path: root.path, seedId, throws, count, decodeArguments, encode },
     { actor: target.key, method, args, key: key && placeOf(key), isRead },
   )
-  return { id: hashOf(seedText), at, old: { ...root, path } }
+  const followsRead = hasRead && !isRead && !root.isUnbegun
+  return { id: hashOf(seedText), at, old: { ...root, path, ...(followsRead && { followsRead }) } }
 }
 
 const decodeArguments = (args: Uint8Array): unknown => decodeUser(args, ({ type, name }) => `${type}/${name}`)
@@ -64,8 +92,13 @@ export function earlierOldWrite(log: ActorLog, frame: CallFrame): CallId | MeshE
     by?.caller === id.caller && by.n === id.n ? by.path : [],
   )
   const earlier = earlierWrite(seed.old, [...log.calls.pathsOf(id), ...entered])
-  if (earlier === 'new') return undefined
-  if (earlier !== 'replaced') return { ...id, path: earlier.path }
+  if (typeof earlier === 'object') return { ...id, path: earlier.path }
+  if (earlier === 'new' && !seed.old.followsRead) return undefined
+  if (earlier === 'new')
+    return new MeshError(
+      'AMBIGUOUS_RERUN',
+      `actor-mesh ${seed.old.release} may have left this work half done, and its rerun has read something anew. So ${actor}.${method}, which has not run, could take the place of another write. If the work has had no effects, retry it with force. Otherwise finish it by hand`,
+    ) // [old-read-ends-new-writes]
   return new MeshError(
     'AMBIGUOUS_RERUN',
     `actor-mesh ${seed.old.release} has left this work half done, and had made another write to ${actor} where the rerun calls ${method}: one with other arguments, or of another method. Check the effects of the work, because a retry makes all its calls anew`,

@@ -17,6 +17,8 @@ export interface Outside {
   reach(name: string, point: Point): Promise<void>
   /** Throws the first time. */
   failOnce(name: string): void
+  /** Whether the work reads before its first write. Work from before 0.6 then becomes a dead letter. */
+  readsFirst(name: string): boolean
   pay(purpose: string, idempotencyKey: string): void
 }
 
@@ -85,7 +87,7 @@ export function actorsFor(
       const log = this.context.actor(Log, name)
       await outside.reach(name, 'before')
       if (!isOld && name.endsWith('throws at first')) outside.failOnce(name)
-      await log.all()
+      if (outside.readsFirst(name)) await log.all()
       const length = await log.add('first', DETAILS)
       outside.pay(name, key)
       await outside.reach(name, 'between')
@@ -163,6 +165,13 @@ export function actorsFor(
     async queued(entry: string): Promise<void> {
       const { name } = this.context
       await this.context.actor(Log, name).add(entry)
+      await outside.reach(name, 'between')
+    }
+    /** Writes to a spare log if its own is taken. So a rerun after the write would write to both. */
+    async branch(entry: string): Promise<void> {
+      const { name } = this.context
+      const isTaken = (await this.context.actor(Log, name).all()).includes(entry)
+      await this.context.actor(Log, isTaken ? `${name}, spare` : name).add(entry)
       await outside.reach(name, 'between')
     }
     /** The present code makes the two writes in the other order. */

@@ -19,9 +19,11 @@ export interface Setup {
   readonly payments: string
   /** By the name of a piece of work, where it stands still. */
   readonly stops: Readonly<Record<string, Point>>
+  /** The pieces of work that read before their first write. Default: all. */
+  readonly reading?: readonly string[]
 }
 
-const { code, folder, options, payments, stops } = JSON.parse(process.argv[2]!) as Setup
+const { code, folder, options, payments, stops, reading } = JSON.parse(process.argv[2]!) as Setup
 const library = (await import(pathToFileURL(join(folder, 'node/index.ts')).href)) as typeof Library
 
 const outside: Outside = {
@@ -36,6 +38,7 @@ const outside: Outside = {
     writeFileSync(file, '')
     throw new Error('the outside is down')
   },
+  readsFirst: (name) => reading?.includes(name) ?? true,
   pay: (purpose, key) => appendFileSync(payments, `${JSON.stringify([purpose, key])}\n`),
 }
 const started = Promise.withResolvers<void>()
