@@ -51,4 +51,9 @@ test('[outdated-answer-fails-rerun]: an answer that 0.7 has stored has the versi
   const call = { seed: { version: 2 }, version: 0 } as CallEntry
   expect(whyOutdated(classOf(0), queue, 1, call)).toBeUndefined()
   expect(whyOutdated(classOf(1), queue, 1, call)).toContain('version 0 of Account')
+  const afterCheckpoint = { ...call, progress: { count: 1 } } as CallEntry
+  expect(whyOutdated(classOf(1), queue, 1, afterCheckpoint)).toContain('version 0 of Account')
+  // 0.7 has raised the version to 1, a later raise has marked the trail with that, and a rollback has followed.
+  const marked = TaskQueue.from([0, [['trail', 1, [asked(ONCE), ANSWERED], 1]]])
+  expect(whyOutdated(classOf(1), marked, 1, call)).toContain('version 0 of Account')
 })

@@ -87,10 +87,14 @@ export function markedValues(values: readonly SectionValue[], change: VersionCha
 }
 
 /** The changes that tie the stored answers of `once` to their version. Where no mark may be stored, they end the trail for good. */
-export function markedTrails(taskQueue: TaskQueue, change: VersionChange): TaskQueueChange[] {
+export function markedTrails(
+  taskQueue: TaskQueue,
+  change: VersionChange,
+  numbers = taskQueue.trailNumbers,
+): TaskQueueChange[] {
   const mark = markFor(change)
   if (mark === undefined) return []
-  return taskQueue.trailNumbers
+  return numbers
     .filter((n) => taskQueue.trailVersion(n) === undefined && hasValueOfOnce(taskQueue.trail(n)))
     .map((n) =>
       change.meshVersion >= LAWS_VERSION
@@ -106,11 +110,18 @@ export function whyOutdated(
   n: number,
   call?: CallEntry,
 ): string | undefined {
-  // Release 0.7 has migrated states without marking trails. Until its first checkpoint, a call has the version of its first run.
-  const isOld = call && !call.progress && (call.seed.version ?? FIRST_VERSION) < LAWS_VERSION
-  const version = taskQueue.trailVersion(n) ?? (isOld ? call.version : undefined)
+  const version = unmarkedVersionOf(info, call) ?? taskQueue.trailVersion(n)
   if (version === undefined || meansTheSame(info, version)) return undefined
   return hasValueOfOnce(taskQueue.trail(n)) ? outdatedAnswer(info.name, version) : undefined
+}
+
+/**
+ * The other version whose answers may be in the trail of `call` without a mark. Release 0.7 has migrated states without marking
+ * trails, so the answers of work from before mesh version 3 can be as old as its stored arguments.
+ */
+export function unmarkedVersionOf(info: TypeInfo, call: CallEntry | undefined): number | undefined {
+  if (call?.version === undefined || (call.seed.version ?? FIRST_VERSION) >= LAWS_VERSION) return undefined
+  return meansTheSame(info, call.version) ? undefined : call.version
 }
 
 /** Whether a rerun would get a value from a work of `once`: a result, or an error with data. */
