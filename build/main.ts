@@ -11,6 +11,7 @@ import { CLIENT_PACKAGE, writeClientPackage } from './client-package.ts'
 import { contentsOf, llmsText } from './contents.ts'
 import { Docstrings } from './docstrings.ts'
 import { OPTIONS_PATH, optionsText } from './options-reference.ts'
+import { STORED_PATH, storedText } from './stored-reference.ts'
 
 const ROOT = dirname(import.meta.dirname)
 const target = resolve(process.argv[2] ?? ROOT)
@@ -46,6 +47,8 @@ writeFileSync(
     ]),
   ),
 )
+
+writeFileSync(join(target, STORED_PATH), storedText())
 
 const docstrings = new Docstrings(ROOT)
 try {

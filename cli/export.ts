@@ -94,12 +94,10 @@ function withWayOn(error: unknown, cursor: string | undefined): unknown {
   return new ControlError({ ...error.wire, message: `${error.message}. To go on from here, give ${flag}` })
 }
 
-function report(
-  run: CommandRun,
-  { leftBehind: { alarms, sends, workflows, calls }, unreadable, unmigrated }: ExportEnd,
-): ExitCode {
-  const kinds = Object.entries({ alarm: alarms, send: sends, workflow: workflows, 'half-done call': calls })
-  const left = kinds.flatMap(([kind, number]) => (number > 0 ? count(number, kind) : []))
+function report(run: CommandRun, { leftBehind, nouns, unreadable, unmigrated }: ExportEnd): ExitCode {
+  const left = Object.entries(leftBehind).flatMap(([name, number]) =>
+    number > 0 ? count(number, nouns?.[name] ?? name.slice(0, -1)) : [],
+  )
   const note = `an export has only states, and leaves behind ${left.join(', ')}. "mesh backup" takes them along`
   if (left.length > 0) run.io.err(wrap(note, '  ', 'mesh: '))
   const reasons = unreadable.map((why) => `left out, because its records cannot be read: ${why}`)

@@ -16,6 +16,7 @@ import { RecheckLog } from './modules/rechecks/recheck-log.ts'
 import { Watches, type WatchesOptions } from './modules/watches/watches.ts'
 import { type WorkersOptions, workers } from './modules/workers/workers.ts'
 import { WorkflowsModule } from './modules/workflows/workflows.ts'
+import { STORED_KINDS } from './stored-kinds.ts'
 
 export type RuntimeInit = KernelInit &
   PastOptions &
@@ -36,7 +37,7 @@ export class Runtime extends Kernel {
   readonly pools: Pools
 
   constructor(init: RuntimeInit) {
-    super(init, [declaredIndexes, declaredIntervals])
+    super(init, [declaredIndexes, declaredIntervals], STORED_KINDS)
     this.past = this.add(new Past(this, init))
     this.watches = this.add(new Watches(this, init))
     this.connections = this.add(new ConnectionsModule(this))

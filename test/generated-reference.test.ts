@@ -7,7 +7,9 @@ import { cliText, VARIABLES } from '../build/cli-reference.ts'
 import { Docstrings } from '../build/docstrings.ts'
 import { table } from '../build/markdown.ts'
 import { optionsText } from '../build/options-reference.ts'
+import { storedText } from '../build/stored-reference.ts'
 import { WARNINGS } from '../mesh/warning-codes.ts'
+import { STORED_KINDS } from '../node/stored-kinds.ts'
 
 const ROOT = dirname(import.meta.dirname)
 const docstrings = new Docstrings(ROOT)
@@ -47,6 +49,15 @@ test('each command, flag and exit code has its text', async () => {
   expect(text).toContain('\\<type>/\\<name>')
   expect(text).toContain('| `-y, --yes` |')
   expect(text).toContain('\n| 130 |')
+})
+
+test('each stored kind has its fate under each action, and all its notes', () => {
+  const chapters = storedText().split('\n## ').slice(1)
+  expect(chapters).toHaveLength(Object.keys(STORED_KINDS[0]!.on).length)
+  for (const { noun, notes } of STORED_KINDS) {
+    for (const chapter of chapters) if (!chapter.includes('Every kind')) expect(chapter).toContain(noun)
+    for (const note of Object.values(notes)) expect(chapters.join()).toContain(note)
+  }
 })
 
 // The compiler checks the other direction.

@@ -335,7 +335,9 @@ test('the public API changes only on purpose', async () => {
 
 test('it has every entry, and the documents for its users', () => {
   const entries = Object.values(ENTRIES).map((path) => `dist/${path.replace(/ts$/, 'js')}`)
-  const reference = ['api', 'cli', 'options-and-errors'].map((page) => `docs/reference/${page}.md`)
+  const reference = ['api', 'cli', 'options-and-errors', 'stored-data'].map(
+    (page) => `docs/reference/${page}.md`,
+  )
   const files = [...entries, ...reference, 'docs/guide', 'docs/operating', 'docs/guarantees.md']
   expect(files.filter((file) => !existsSync(join(installed, file)))).toEqual([])
   expect(existsSync(join(installed, CLIENT_PACKAGE))).toBe(false)

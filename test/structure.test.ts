@@ -74,6 +74,13 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     checkRooms,
     [at('node/kernel/x.ts', "import type { A } from '../modules/kv/a.ts'")],
   ],
+  ...['past/backup', 'queries/feed', 'release-check/x'].flatMap((from) =>
+    ['workflows', 'connections', 'pools'].map((to): [string, typeof checkRooms, SourceFile[]] => [
+      `${from} knows ${to} by name, and not as a stored kind`,
+      checkRooms,
+      [at(`node/modules/${from}/x.ts`, `import '../../${to}/a.ts'`)],
+    ]),
+  ),
   [
     'the inside of a module',
     checkModuleExports,

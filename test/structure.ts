@@ -93,8 +93,9 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     life: ['branch'],
   },
   'node/kernel/storage': { inventory: [], read: ['inventory'], write: ['read'], compaction: ['write'] },
+  // The past, the queries and the check of a release reach workflows, connections and pools only as stored kinds.
   'node/modules': {
-    past: ['workflows', 'connections'],
+    past: [],
     connections: [],
     watches: [],
     kv: [],
@@ -106,7 +107,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     workflows: ['kv'],
     erasure: ['queries', 'kv'],
     workers: ['queries', 'workflows', 'connections', 'pools', 'rechecks'],
-    'release-check': ['intervals', 'queries', 'jobs', 'kv', 'pools'],
+    'release-check': ['intervals', 'queries', 'jobs', 'kv'],
   },
   'node/modules/queries': {
     rows: [],

@@ -5,10 +5,11 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { CLOSE_SERVICES_MS } from '../../node/api/services.ts'
 import { KV_TYPE } from '../../node/kernel/type/reserved.ts'
 import { actorsIn } from '../../node/modules/past/index.ts'
-import { Release } from '../../node/modules/release-check/index.ts'
+import type { Release } from '../../node/modules/release-check/index.ts'
 import { errorToWire } from '../../node/ops/control/wire.ts'
 import { realClock } from '../../node/ports/real-world.ts'
 import { within } from '../../node/ports/timing.ts'
+import { releaseOf } from '../../node/release-check.ts'
 import type { FromRelease, ReleaseStart, StatesToTry } from './check-thread.ts'
 import { loadActors } from './load-actors.ts'
 
@@ -34,7 +35,7 @@ async function tryAll(release: Release, { backup, directory }: StatesToTry) {
 let release: Release | undefined
 let last: FromRelease = { t: 'done' }
 try {
-  release = new Release(await loadActors(module, cwd, flag), only)
+  release = releaseOf(await loadActors(module, cwd, flag), only)
   // A peer, too, outlives the errors of what a constructor has left running.
   process.on('uncaughtException', () => {}).on('unhandledRejection', () => {})
   post({ t: 'loaded', outline: release.outline })

@@ -19,12 +19,12 @@
 //     see the calls that such code makes            `Supervisor`         call/scope.ts
 //     let something leave with a run's change       `RunOutput`          call/scope.ts
 //     store data in an actor's records              `SectionType`        checkpoint/records/sections.ts
+//     say what becomes of all that it stores        `StoredKind`         type/stored-kind.ts
 //     read a static member of actor classes         `Declaration`        type/known-types.ts
 //
 // `Module` inherits `host` from host/host.ts, and `guardOf`, `companion` and `systemMethods` from activation/run/actor-module.ts.
 // Observers are added to the `observers` of the parts that `host` gets. docs/internals/map.md says what else each hook needs.
 
-import type { SectionType } from '../../checkpoint/records/sections.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -42,13 +42,8 @@ import type { TypeInfo } from './type/type-info.ts'
 
 /** A module lasts as long as its peer runs. The kernel calls the hooks of all modules in the order of their list. */
 export interface Module extends HostedModule {
-  /** Built-in actor classes, which every peer can host. Each has the mark `BUILT_IN`, and a row in mesh/grants.ts. */
+  /** Built-in actor classes, which every peer can host. Each has the mark `BUILT_IN`, a row in mesh/grants.ts, and a `StoredKind`. */
   readonly actors?: readonly ActorClass[]
-  /**
-   * What the module stores in an actor's records, as durably as the state. Workflows keep their steps in such a section. A call
-   * changes it through `TaskQueueDraft.section`, and `taskQueue.sections.get` reads it.
-   */
-  readonly sections?: readonly SectionType[]
   /** The members of references and of `this.context` that this module implements. */
   readonly provides?: Partial<ProvidedApi>
   /** The peer's copy of the registry has changed. */

@@ -1,6 +1,48 @@
 // The kinds that the kernel stores beside the states (../type/stored-kind.ts).
 
-import type { StoredKind } from '../type/stored-kind.ts'
+import { isMap, isSet } from '../../../checkpoint/realms.ts'
+import { REFERENT, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
+import { nextMethodOf } from '../../../checkpoint/records/task-queue.ts'
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { setTo } from '../task-queue/alarms.ts'
+import { DEAD_LETTERS, type FailedWork, workIn } from '../task-queue/failed-work.ts'
+import { none, type StoredItem, type StoredKind } from '../type/stored-kind.ts'
+import {
+  argumentsFor,
+  constructorArgumentsFor,
+  creatingCallFor,
+  hasArguments,
+  type StoredCall,
+} from '../type/stored-work.ts'
+import { lettersIn } from './dead-letters.ts'
+
+/** A stored call may be the one that creates its target, so the arguments of the constructor are converted too. */
+const itemOfCall = (what: string, target: ActorKey, call: StoredCall, isOwn: boolean): StoredItem => ({
+  what,
+  type: typeOfActor(target),
+  method: call.method,
+  calls: [call.method],
+  isOwn,
+  convert: (info, makeRef) => argumentsFor(info, creatingCallFor(info, call, makeRef), makeRef),
+})
+
+function itemOfLetter(name: string, letter: FailedWork): StoredItem {
+  const { target, origin } = letter
+  const isOwn = (origin.alarm ?? origin.workflow ?? origin.call) !== undefined
+  return itemOfCall(`${name}, for ${target},`, target, letter, isOwn)
+}
+
+/** The references in a state that have arguments for a constructor. */
+function* creatorsIn(state: object): Iterable<Referent> {
+  const pending: unknown[] = [state]
+  while (pending.length > 0) {
+    const value = pending.pop()
+    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
+    if (value instanceof Reference) {
+      if (hasArguments(value[REFERENT].init)) yield value[REFERENT]
+    } else for (const part of isMap(value) || isSet(value) ? value : Object.values(value)) pending.push(part)
+  }
+}
 
 const CONSTRUCTOR_ARGUMENTS = {
   name: 'constructorArguments',
@@ -22,7 +64,12 @@ const CONSTRUCTOR_ARGUMENTS = {
     check: 'checked',
     upgrade: 'kept',
   },
-  notes: { version: '`migrate` and `downgrade` get them as their third parameter, and may change them.' },
+  notes: {
+    version: '`migrate` and `downgrade` get the arguments as their third parameter, and may change them.',
+  },
+  // They travel with the state, so `mesh check` tries them in the actor's start, and a restore sends them along.
+  items: none,
+  comeBack: none,
 } as const satisfies StoredKind
 
 const REFERENCES = {
@@ -47,8 +94,22 @@ const REFERENCES = {
   },
   notes: {
     version:
-      "The target's `migrateWork` gets them as the method `constructor`. Without an entry, a call that would create the actor fails.",
+      "The target's `migrateWork` gets the arguments as the method `constructor`. Without an entry, a call that would create the actor fails.",
+    check: 'Only the references in states are checked.',
   },
+  *items(_actor, { state, absence }) {
+    if (absence !== undefined) return
+    for (const [type, referents] of Map.groupBy(creatorsIn(state), ({ type }) => type))
+      yield {
+        what: 'a call that creates an actor through a reference in its state',
+        type,
+        method: 'constructor',
+        calls: [],
+        isOwn: false,
+        convert: (info, makeRef) => referents.map(({ init }) => constructorArgumentsFor(info, init, makeRef)),
+      }
+  },
+  comeBack: none,
 } as const satisfies StoredKind
 
 const ALARMS = {
@@ -75,6 +136,16 @@ const ALARMS = {
     restoreDeleted: 'One that is due by now may have rung, so it becomes a dead letter.',
     backup: 'A repeating one then runs once for all the times that it missed.',
   },
+  *items(actor, { taskQueue, absence }) {
+    if (absence !== undefined) return
+    for (const alarm of taskQueue.alarms()) yield itemOfCall(`the alarm "${alarm.id}"`, actor, alarm, true)
+  },
+  // [restored-work-is-parked]
+  comeBack: (earlier, now) =>
+    Array.from(earlier.alarms(), (alarm) => {
+      const at = alarm.plannedAt ?? alarm.at
+      return at > now ? setTo(alarm, at) : setTo(alarm, at, true)
+    }),
 } as const satisfies StoredKind
 
 const SENDS = {
@@ -104,6 +175,15 @@ const SENDS = {
     restore: 'One that was on its way between two restored actors is delivered again.',
     restoreDeleted: 'The deletion has delivered it.',
   },
+  // Unlike all other work, sends also leave an actor that no longer exists.
+  items: (_actor, { taskQueue }) =>
+    Array.from(taskQueue.sends(), (send) => {
+      const { target, method, origin } = send
+      return target === DEAD_LETTERS && method === 'keep'
+        ? itemOfLetter('a new dead letter', workIn(send))
+        : itemOfCall(`a waiting send to ${target}`, target, send, origin?.alarm !== undefined)
+    }),
+  comeBack: none,
 } as const satisfies StoredKind
 
 const CALLS = {
@@ -132,6 +212,16 @@ const CALLS = {
     restore: 'It ends at its next checkpoint, with `ACTOR_DIED`. One without checkpoints goes on.',
     restoreDeleted: 'The dead letter of the deletion stays.',
   },
+  *items(actor, { taskQueue, absence }) {
+    if (absence !== undefined) return
+    for (const call of taskQueue.calls()) {
+      const method = nextMethodOf(call)
+      // The call keeps the name of the method that was called, and a host refuses a name that its class lacks.
+      const calls = [...new Set([method, call.method])]
+      yield { ...itemOfCall('an unfinished call', actor, { ...call, method }, true), calls }
+    }
+  },
+  comeBack: none,
 } as const satisfies StoredKind
 
 const ANSWERS = {
@@ -157,8 +247,11 @@ const ANSWERS = {
   notes: {
     version:
       "Nothing converts it, so a rerun or a retry fails with `AMBIGUOUS_RERUN`, unless the entry of `migrateWork` is `'unchanged'`. A `once` that has returned nothing, such as a mail, is no obstacle.",
+    deletion: 'That is the letter of its call or its workflow.',
     erasure: 'If its method has to run again, that fails with `AMBIGUOUS_RERUN`.',
   },
+  items: none,
+  comeBack: none,
 } as const satisfies StoredKind
 
 const KEYED_RESULTS = {
@@ -186,9 +279,11 @@ const KEYED_RESULTS = {
       "A retry fails with `CALL_EXPIRED`, and does not run again, unless the entry of `migrateWork` is `'unchanged'`.",
     erasure:
       'Those of transactions and of deleted actors go. A retry then fails with `CALL_EXPIRED`, and does not run again.',
-    restore: 'So a retry gets its result, although the restore has taken its change back.',
-    export: 'So a retry runs again in the other mesh.',
+    restore: 'A retry gets its result, although the restore has taken its change back.',
+    export: 'A retry runs again in the other mesh.',
   },
+  items: none,
+  comeBack: none,
 } as const satisfies StoredKind
 
 const VOTES = {
@@ -214,9 +309,13 @@ const VOTES = {
   notes: {
     version: 'The transaction commits or aborts first. Then the state is migrated.',
     deletion: 'The transaction commits or aborts first.',
-    restore: 'The earlier state has the change if the transaction was decided by then. So has an export.',
+    restore: 'The earlier state has the change if the transaction was decided by then.',
+    export: 'The exported state has the change if the transaction was decided by then.',
     backup: 'The transaction commits or aborts during the pause.',
   },
+  // A vote holds other kinds. So `mesh check`, an export and a restore look at its actor as committed (`asCommitted`).
+  items: none,
+  comeBack: none,
 } as const satisfies StoredKind
 
 const DEAD_LETTER_KIND = {
@@ -246,6 +345,11 @@ const DEAD_LETTER_KIND = {
     restore: 'One for a send between two restored actors comes back.',
     backup: 'The mesh retries none by itself.',
   },
+  *items(actor, { state }) {
+    if (actor !== DEAD_LETTERS) return
+    for (const letter of lettersIn(state)) yield itemOfLetter(`dead letter ${letter.id}`, letter)
+  },
+  comeBack: none,
 } as const satisfies StoredKind
 
 const DELETION_STAMPS = {
@@ -269,6 +373,8 @@ const DELETION_STAMPS = {
     upgrade: 'kept',
   },
   notes: {},
+  items: none,
+  comeBack: none,
 } as const satisfies StoredKind
 
 export const KERNEL_KINDS = [

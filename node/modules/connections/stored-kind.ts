@@ -1,7 +1,7 @@
 // Connections as a stored kind.
 
-import type { StoredKind } from '../../kernel/type/stored-kind.ts'
-import { CONNECTION_SECTION } from './connection-table.ts'
+import { none, type StoredKind } from '../../kernel/type/stored-kind.ts'
+import { CONNECTION_SECTION, closedByRestore } from './connection-table.ts'
 
 export const CONNECTIONS = {
   name: 'connections',
@@ -26,9 +26,12 @@ export const CONNECTIONS = {
   notes: {
     crash: 'Without `onResume`, it is closed whenever its actor gets a new object.',
     version:
-      '`migrateWork` gets its `data` as the only argument of the method `setData`. Its `user` is never converted.',
+      'Only its `data` is converted. If the function [ignores `setData`](../guide/state.md#stored-work-of-other-versions), the connection closes.',
     deletion: 'No `onDisconnect` runs.',
     restore:
       '`onDisconnect` runs for the connections that the earlier state had, and not for the present ones.',
   },
+  // Their data is converted with the state, so `mesh check` tries it in the actor's start (`Section.appValues`).
+  items: none,
+  comeBack: closedByRestore,
 } as const satisfies StoredKind

@@ -1,6 +1,6 @@
 // Declared jobs as a stored kind. Their actors are those that they call.
 
-import type { StoredKind } from '../../kernel/type/stored-kind.ts'
+import { none, type StoredKind } from '../../kernel/type/stored-kind.ts'
 
 export const DECLARED_JOBS = {
   name: 'jobs',
@@ -26,4 +26,7 @@ export const DECLARED_JOBS = {
     removedClass: 'A host that declares a job without its class does not start.',
     backup: 'It then runs once for all the times that it missed.',
   },
+  // The release declares its jobs itself, and `mesh check` tries those. A run that waits is a send.
+  items: none,
+  comeBack: none,
 } as const satisfies StoredKind

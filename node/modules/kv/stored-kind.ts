@@ -1,6 +1,6 @@
 // The entries of the key-value store as a stored kind. They belong to no actor and no class.
 
-import type { StoredKind } from '../../kernel/type/stored-kind.ts'
+import { none, type StoredKind } from '../../kernel/type/stored-kind.ts'
 
 export const KV_ENTRIES = {
   name: 'kvEntries',
@@ -26,4 +26,6 @@ export const KV_ENTRIES = {
     version: 'It belongs to no class, so nothing converts it.',
     restore: 'The store does not go back, because its versions never repeat.',
   },
+  items: none,
+  comeBack: none,
 } as const satisfies StoredKind

@@ -1,7 +1,7 @@
 // The calls of an app or an operator to one job. It checks their arguments, and decodes what the job has stored.
 
 import { inspect } from 'node:util'
-import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decode, decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorContext, RefOf } from '../../api/actor.ts'
 import { hasCode, MeshError } from '../../api/errors.ts'
@@ -16,13 +16,7 @@ import type {
   PoolRetryOptions,
 } from '../../api/pools.ts'
 import { checkLength, MAX_NAME } from '../../api/unfit-values.ts'
-import {
-  argumentsFor,
-  converted,
-  needsConversion,
-  UnfitWork,
-  type WorkReader,
-} from '../../kernel/type/stored-work.ts'
+import { argumentsFor, needsConversion, UnfitWork, type WorkReader } from '../../kernel/type/stored-work.ts'
 import { JobActor, type ResultPosition } from './job.ts'
 import {
   type InputPosition,
@@ -32,7 +26,7 @@ import {
   workerName,
 } from './job-state.ts'
 import { inChunks, MAX_INPUT_BYTES, MAX_WORKERS } from './limits.ts'
-import { decodeInput, encodeInput, refsThrough } from './values.ts'
+import { decodeInput, encodeInput, refsThrough, resultFor } from './values.ts'
 
 const DEFAULT_FAILURES = 100
 /** The most characters of an input that the message of its failure shows. */
@@ -118,12 +112,7 @@ export class JobClient {
 
   #decodeResult(value: Uint8Array, version: number): unknown {
     const reader = this.#converterFor('results', version)
-    if (reader === undefined) return decodeUser(value, this.#makeRef)
-    const work = { method: 'work', args: encode([]), results: new Map([['work', value]]) }
-    return decodeUser(
-      converted(reader, work, version, this.#makeRef).results.get('work') ?? value,
-      this.#makeRef,
-    )
+    return decodeUser(reader ? resultFor(reader, value, version, this.#makeRef) : value, this.#makeRef)
   }
 
   /** The app may submit a failed input again, so that has to be in the version of the app's class too. */

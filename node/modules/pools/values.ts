@@ -2,6 +2,7 @@
 
 import {
   decodeUser,
+  encode,
   encodeUser,
   OversizedValue,
   UnserialisableValue,
@@ -13,7 +14,7 @@ import { unfitValue } from '../../api/unfit-values.ts'
 import { hashOf } from '../../kernel/call/keys.ts'
 import { StoredInit } from '../../kernel/call/target.ts'
 import type { ErrorFrame } from '../../kernel/messages/remote-error.ts'
-import { type WorkReader, workVersionOf } from '../../kernel/type/stored-work.ts'
+import { converted, needsConversion, type WorkReader, workVersionOf } from '../../kernel/type/stored-work.ts'
 import { MAX_VALUE_BYTES } from './limits.ts'
 
 /** The most characters that a failure keeps of its error's message, and of its stack. */
@@ -41,9 +42,9 @@ export const encodeInput = (input: unknown, index: number): Uint8Array =>
   )
 
 /** Throws TOO_LARGE or UNSERIALISABLE_STATE, with a message that begins with `what`. */
-export function encodeValue(encode: () => Uint8Array, what: () => string): Uint8Array {
+export function encodeValue(encoding: () => Uint8Array, what: () => string): Uint8Array {
   try {
-    const bytes = encode()
+    const bytes = encoding()
     if (bytes.length <= MAX_VALUE_BYTES) return bytes
     throw new OversizedValue('value', bytes.length)
   } catch (error) {
@@ -59,6 +60,18 @@ export function encodeValue(encode: () => Uint8Array, what: () => string): Uint8
 
 export const decodeInput = (input: Uint8Array, makeRef: MakeRef): unknown =>
   (decodeUser(input, makeRef) as readonly unknown[])[0]
+
+/** A result of `version`, converted for `reader`. Throws UnfitWork. */
+export function resultFor(
+  reader: WorkReader,
+  value: Uint8Array,
+  version: number,
+  makeRef: MakeRef,
+): Uint8Array {
+  if (!needsConversion(reader, version)) return value
+  const work = { method: 'work', args: encode([]), results: new Map([['work', value]]) }
+  return converted(reader, work, version, makeRef).results.get('work') ?? value
+}
 
 /** Makes the references in a value through `node.actor` or `this.context.actor`. */
 export function refsThrough(owner: Pick<ActorContext, 'actor'>): MakeRef {

@@ -8,5 +8,5 @@ export {
   type ReleaseProblem,
   type ReleaseTrial,
 } from './findings.ts'
-export { Release } from './release.ts'
+export type { Release } from './release.ts'
 export type { Outline } from './rows.ts'

@@ -1,14 +1,12 @@
 // Tries a release on stored actors, apart from any mesh. It runs what a start runs before `onActivate`: `migrate`, the
 // constructor and `loadState`, and also the schema, the index functions and `migrateWork`. It never runs a hook or a method.
 
-import { decode } from '../../../checkpoint/records/codec.ts'
 import { decodeInitial } from '../../../checkpoint/records/large-value.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { ReplayedActor } from '../../../checkpoint/records/replay.ts'
+import { asCommitted, type ReplayedActor } from '../../../checkpoint/records/replay.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
-import { nextMethodOf } from '../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
-import { type ActorKey, actorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { hasEnded, shardsOfType } from '../../../mesh/registry/migrations.ts'
 import { livingIn } from '../../../mesh/registry/shard-table.ts'
 import { whyClassesConflict } from '../../../mesh/registry/shards.ts'
@@ -16,43 +14,27 @@ import type { RegistryState } from '../../../mesh/registry/types.ts'
 import type { ActorClass, ActorContext } from '../../api/actor.ts'
 import { MeshError } from '../../api/errors.ts'
 import { type OpenServices, openServices } from '../../api/services.ts'
-import { lettersIn } from '../../kernel/admin/dead-letters.ts'
 import { type Invoke, makeRef } from '../../kernel/call/ref.ts'
 import { makeTarget } from '../../kernel/call/target.ts'
 import { Context, type ContextServices } from '../../kernel/execute/context.ts'
 import { LocalExecutor } from '../../kernel/execute/local-executor.ts'
 import { inPresentShape, whySchemaRefuses } from '../../kernel/execute/migration.ts'
 import { convertedValues } from '../../kernel/execute/stored-values.ts'
-import { DEAD_LETTERS } from '../../kernel/task-queue/failed-work.ts'
 import type { App } from '../../kernel/type/actors-module.ts'
 import { ActorTypes } from '../../kernel/type/known-types.ts'
-import { isReserved, POOL_JOBS_TYPE } from '../../kernel/type/reserved.ts'
-import { argumentsFor, creatingCallFor, type StoredCall } from '../../kernel/type/stored-work.ts'
+import { isReserved } from '../../kernel/type/reserved.ts'
+import { type StoredItem, type StoredKind, sectionsOf } from '../../kernel/type/stored-kind.ts'
+import { UnfitWork } from '../../kernel/type/stored-work.ts'
 import { capabilityOf, type TypeInfo } from '../../kernel/type/type-info.ts'
 import { realClock } from '../../ports/real-world.ts'
-import { CONNECTION_SECTION } from '../connections/connection-table.ts'
 import { declaredIntervals } from '../intervals/declaration.ts'
 import { checkJobs } from '../jobs/declared-jobs.ts'
 import { KeyValue } from '../kv/kv.ts'
-import type { JobState } from '../pools/job-state.ts'
 import { makeIndexRef } from '../queries/reads/index-ref.ts'
 import { entriesIn } from '../queries/rows/index-entries.ts'
 import { declaredIndexes, indexesOf } from '../queries/rows/indexes.ts'
-import { workflowFor } from '../workflows/fit.ts'
-import type { StepEntry, WorkflowStart } from '../workflows/workflow-table.ts'
-import { workflowsIn } from '../workflows/workflow-table.ts'
 import { type ReleaseProblem, type ReleaseTrial, unendedMigration } from './findings.ts'
 import { digestOf, digestsOf, type Outline, outlineOf } from './rows.ts'
-
-/** A stored send, alarm, workflow, dead letter or job of a pool. `isOwn`: the actor has scheduled it itself, so the method may be private. */
-interface StoredTask {
-  readonly what: string
-  readonly target: ActorKey
-  readonly method: string
-  /** Throws UnfitWork if the class cannot convert its arguments or results. */
-  readonly convert: (info: TypeInfo, makeRef: MakeRef) => unknown
-  readonly isOwn: boolean
-}
 
 /** Calls never end in a check. A constructor cannot await them, so it does not notice. */
 const never = (): Promise<never> => new Promise(() => {})
@@ -68,6 +50,7 @@ const NOWHERE: Invoke = {
 
 export class Release {
   readonly #app: App
+  readonly #kinds: readonly StoredKind[]
   readonly #types: ActorTypes
   readonly #isChecked: (type: string) => boolean
   readonly #reachable: ContextServices
@@ -75,8 +58,9 @@ export class Release {
   #wantsServices = false
 
   /** `only`: the types to check; all if it is empty. Throws BAD_INPUT if no peer would start with these classes. */
-  constructor(app: App, only: readonly string[]) {
+  constructor(app: App, only: readonly string[], kinds: readonly StoredKind[]) {
     this.#app = app
+    this.#kinds = kinds
     this.#types = new ActorTypes(app.actors, [declaredIndexes, declaredIntervals])
     this.#isChecked = (type) => !isReserved(type) && (only.length === 0 || only.includes(type))
     const services = () => {
@@ -137,39 +121,61 @@ export class Release {
 
   /** Rejects only if a constructor needs the services, and they cannot be made. */
   async try(actor: ActorKey, stored: ReplayedActor | Error): Promise<ReleaseTrial> {
-    const type = typeOfActor(actor)
-    let pending: readonly StoredTask[]
+    if (stored instanceof Error) return unreadable(actor, stored)
+    const trial = await this.#tryAsItIs(actor, stored)
+    if (stored.taskQueue.prepared === undefined) return trial
+    // The release may meet either outcome of the transaction in which the actor has voted.
+    let committed: ReplayedActor
     try {
-      if (stored instanceof Error) throw stored
-      pending = [...workOf(actor, stored)]
+      committed = asCommitted(stored, this.makeRef)
     } catch (error) {
-      const why = `its records cannot be read: ${reasonOf(error)}`
-      return { actor, hasState: false, problems: [{ kind: 'state', subject: type, why }] }
+      return unreadable(actor, error)
     }
-    const problems = pending.flatMap((work) => this.#problemWith(work) ?? [])
-    if (stored.absence !== undefined || !this.#isChecked(type)) return { actor, hasState: false, problems }
-    const info = this.#types.find(type)
-    if (info === undefined) {
-      const why = 'its state would stay stored, but nobody could call it'
-      return { actor, hasState: true, problems: [{ kind: 'class', subject: type, why }, ...problems] }
-    }
-    let started = await this.#start(info, actor, stored)
-    // Services may connect to anything and need secrets. So they are made only once a constructor has asked for them.
-    if (this.#wantsServices && this.#services === undefined) {
-      this.#services = await openServices(this.#app.services)
-      started = await this.#start(info, actor, stored)
-    }
-    if (typeof started === 'string')
-      return {
-        actor,
-        hasState: true,
-        problems: [{ kind: 'state', subject: type, why: started }, ...problems],
-      }
-    return withRows(info, started, { actor, hasState: true, problems })
+    const textOf = ({ subject, why }: ReleaseProblem): string => `${subject} ${why}`
+    const known = new Set(trial.problems.map(textOf))
+    const { problems } = await this.#tryAsItIs(actor, committed)
+    return { ...trial, problems: [...trial.problems, ...problems.filter((each) => !known.has(textOf(each)))] }
   }
 
   async close(): Promise<void> {
     await this.#services?.close()
+  }
+
+  async #tryAsItIs(actor: ActorKey, stored: ReplayedActor): Promise<ReleaseTrial> {
+    const type = typeOfActor(actor)
+    const hasState = stored.absence === undefined && this.#isChecked(type)
+    const info = hasState ? this.#types.find(type) : undefined
+    try {
+      stored.taskQueue.sections.readAll(sectionsOf(this.#kinds))
+    } catch (error) {
+      return unreadable(actor, error)
+    }
+    const started = info && (await this.#startWithServices(info, actor, stored))
+    const migrated = typeof started === 'object' ? { ...stored, state: started } : stored
+    let items: readonly StoredItem[]
+    try {
+      items = this.#kinds.flatMap((kind) => [...kind.items(actor, migrated)])
+    } catch (error) {
+      return unreadable(actor, error)
+    }
+    const problems = items.flatMap((item) => this.#problemsWithItem(item))
+    if (info && typeof started === 'object') return withRows(info, started, { actor, hasState, problems })
+    if (typeof started === 'string') problems.unshift({ kind: 'state', subject: type, why: started })
+    else if (hasState)
+      problems.unshift({
+        kind: 'class',
+        subject: type,
+        why: 'its state would stay stored, but nobody could call it',
+      })
+    return { actor, hasState, problems }
+  }
+
+  /** Services may connect to anything and need secrets. So they are made only once a constructor has asked for them. */
+  async #startWithServices(info: TypeInfo, actor: ActorKey, stored: ReplayedActor): Promise<object | string> {
+    const started = await this.#start(info, actor, stored)
+    if (!this.#wantsServices || this.#services !== undefined) return started
+    this.#services = await openServices(this.#app.services)
+    return this.#start(info, actor, stored)
   }
 
   /** Resolves with the state that the actor would have, or with why it would not start. */
@@ -183,8 +189,7 @@ export class Release {
         executor = new LocalExecutor({ info, context, init, limits, strayed: () => {} })
         return decodeInitial(executor.initial, this.makeRef)
       })
-      const values = stored.taskQueue.sections.get(CONNECTION_SECTION)?.appValues() ?? []
-      convertedValues(info, values, stored.version, this.makeRef)
+      convertedValues(info, stored.taskQueue.sections.appValues(), stored.version, this.makeRef)
       const copy = new StateCopies(state).newest
       await executor!.begin({ copy, fields, bytes: 0 }, false)
       return whySchemaRefuses(info, state) ?? state
@@ -195,28 +200,36 @@ export class Release {
     }
   }
 
-  #problemWith({ what, target, method, convert, isOwn }: StoredTask): ReleaseProblem | undefined {
-    const type = typeOfActor(target)
-    if (!this.#isChecked(type) || method.startsWith('#')) return undefined // System calls need no method of the class.
+  #problemsWithItem({ what, type, method, calls, isOwn, convert }: StoredItem): readonly ReleaseProblem[] {
+    if (!this.#isChecked(type) || method.startsWith('#')) return [] // System calls need no method of the class.
     const info = this.#types.find(type)
-    if (info && (isOwn ? info.allMethods : info.methods).has(method))
-      try {
-        return void convert(info, this.makeRef)
-      } catch (error) {
-        return {
-          kind: 'arguments',
-          subject: `${type}.${method}`,
-          why: `${what} would wait: ${reasonOf(error)}`,
-        }
-      }
-    const lack = info === undefined ? `no class ${type}` : 'no such method'
-    return {
-      kind: 'work',
-      subject: `${type}.${method}`,
-      why: `${what} needs it, but the release has ${lack}`,
+    const lacking = calls.filter((name) => !(isOwn ? info?.allMethods : info?.methods)?.has(name))
+    const why = `${what} needs it, but the release has ${info === undefined ? `no class ${type}` : 'no such method'}`
+    const problems = lacking.map(
+      (name): ReleaseProblem => ({ kind: 'work', subject: `${type}.${name}`, why }),
+    )
+    if (info === undefined || lacking.includes(method)) return problems
+    try {
+      convert(info, this.makeRef)
+    } catch (error) {
+      const fate = calls.length > 0 && error instanceof UnfitWork ? 'wait' : 'fail'
+      problems.push({
+        kind: 'arguments',
+        subject: `${type}.${method}`,
+        why: `${what} would ${fate}: ${reasonOf(error)}`,
+      })
     }
+    return problems
   }
 }
+
+const unreadable = (actor: ActorKey, error: unknown): ReleaseTrial => ({
+  actor,
+  hasState: false,
+  problems: [
+    { kind: 'state', subject: typeOfActor(actor), why: `its records cannot be read: ${reasonOf(error)}` },
+  ],
+})
 
 /** What would prevent a rollback, if the release raises the version of a class that is in use. */
 function rollbackProblems(
@@ -240,65 +253,6 @@ function rollbackProblems(
       why: `the alarms, sends and workflows that this release stores, and its actors whose connections have data, would wait under version ${running}, until that has static migrateWork = { ${workVersion}: … }`,
     })
   return problems
-}
-
-/** A stored call may be the one that creates its target, so the arguments of the constructor are converted too. */
-const ofCall = (call: StoredCall): Pick<StoredTask, 'method' | 'convert'> => ({
-  method: call.method,
-  convert: (info, makeRef) => argumentsFor(info, creatingCallFor(info, call, makeRef), makeRef),
-})
-
-const ofWorkflow = (
-  head: WorkflowStart,
-  steps: Iterable<StepEntry>,
-): Pick<StoredTask, 'method' | 'convert'> => ({
-  method: head.method,
-  convert: (info, makeRef) => workflowFor(info, head, steps, makeRef),
-})
-
-function* workOf(actor: ActorKey, { taskQueue, state, absence }: ReplayedActor): Iterable<StoredTask> {
-  for (const send of taskQueue.sends()) {
-    const { target, origin } = send
-    yield { what: `a waiting send to ${target}`, target, ...ofCall(send), isOwn: origin?.alarm !== undefined }
-  }
-  if (absence !== undefined) return // An actor that does not exist only delivers its last sends.
-  const own = { target: actor, isOwn: true }
-  for (const alarm of taskQueue.alarms()) yield { what: `the alarm "${alarm.id}"`, ...own, ...ofCall(alarm) }
-  for (const call of taskQueue.calls()) {
-    const unfinished = { what: 'an unfinished call', ...own }
-    const method = nextMethodOf(call)
-    yield { ...unfinished, ...ofCall({ ...call, method }) }
-    // The call keeps the name of the method that was called, and a host refuses a name that its class lacks.
-    if (method !== call.method) yield { ...unfinished, method: call.method, convert: () => {} }
-  }
-  for (const { head, steps } of workflowsIn(taskQueue).all()) {
-    const what = `the workflow "${head.id}"`
-    yield { what, ...own, ...ofWorkflow(head, steps.values()) }
-    if (head.next) yield { what, ...own, ...ofWorkflow(head.next, []) }
-  }
-  if (typeOfActor(actor) === POOL_JOBS_TYPE) yield* inputsOf(nameOfActor(actor), state as JobState)
-  if (actor !== DEAD_LETTERS) return
-  for (const letter of lettersIn(state)) {
-    const { id, target, origin } = letter
-    const isOwn = (origin.alarm ?? origin.workflow ?? origin.call) !== undefined
-    yield { what: `dead letter ${id}, for ${target},`, target, ...ofCall(letter), isOwn }
-  }
-}
-
-/** One task for all the inputs that the job may still give to its workers. */
-function* inputsOf(name: string, job: JobState): Iterable<StoredTask> {
-  const { plan, inputs, retried, failures, isCancelled } = job
-  if (isCancelled || inputs.size + retried.size + failures.size === 0) return
-  const [version] = plan.versions
-  const convert: StoredTask['convert'] = (info, makeRef) => {
-    const convertOne = (args: Uint8Array) => argumentsFor(info, { method: 'work', args, version }, makeRef)
-    for (const { encoded } of inputs.values())
-      for (const input of decode(encoded) as Uint8Array[]) convertOne(input)
-    for (const input of retried.values()) convertOne(input)
-    for (const { input } of failures.values()) convertOne(input)
-  }
-  const target = actorKey(plan.type, 'pool-0')
-  yield { what: `the job "${name}" of a pool`, target, method: 'work', convert, isOwn: false }
 }
 
 function withRows(info: TypeInfo, state: object, trial: ReleaseTrial): ReleaseTrial {

@@ -48,10 +48,7 @@ import type { Directory } from '../../../kernel/admin/directory.ts'
 import { replaceState } from '../../../kernel/admin/replace-state.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import type { Target } from '../../../kernel/call/target.ts'
-import { nameOfWorkflowStub } from '../../../kernel/task-queue/failed-work.ts'
 import { IMPORT, KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
-import { closedByRestore } from '../../connections/connection-table.ts'
-import { headIn } from '../../workflows/workflow-table.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import type { PastParts } from '../parts.ts'
@@ -59,7 +56,7 @@ import type { PastActor } from './backed-up-actors.ts'
 import { asBroughtBack, FailedSends, identityOf, isAwaited } from './failed-sends.ts'
 import { type ActorBlocks, inBatches, namesIn, type PastActorLookup, PastActors } from './past-actors.ts'
 import { PastSources, type RestoreSource, wholeMomentIn } from './past-sources.ts'
-import { scheduledWorkOf } from './scheduled-work.ts'
+import { changesWithState, scheduledWorkOf, stubsOf } from './scheduled-work.ts'
 import { SplitTransactions, type UndoneSpan, withSections } from './split-transactions.ts'
 import { HeldWrites, isWithin } from './write-holds.ts'
 
@@ -353,10 +350,10 @@ class Restore {
     }
     const wanted = await this.#inPresentShape(then)
     const isSameLife = exists(now) && now.entry.incarnation === then.entry.incarnation
-    const { present } = this.#init
+    const { parts, present } = this.#init
     const alarms =
-      isSameLife || now instanceof Error ? [] : scheduledWorkOf(then.taskQueue, present.moment.at)
-    const tasks = [...alarms, ...closedByRestore(then.taskQueue)]
+      isSameLife || now instanceof Error ? [] : scheduledWorkOf(parts, then.taskQueue, present.moment.at)
+    const tasks = [...alarms, ...changesWithState(parts, then.taskQueue, present.moment.at)]
     const hasOtherInit = exists(now) && !hasSameInit(wanted, now)
     const { record } = this.#init.options
     const sent = () => ({ ...toSend(then), alarms: tasks, record, ...(hasOtherInit && { isRestore: true }) })
@@ -396,7 +393,7 @@ class Restore {
   /** Shows `transactions` what the writes of the batch take back. */
   async #addUndone(transactions: SplitTransactions, batch: RestoreBatch): Promise<void> {
     const readable = (found: PastActorLookup) =>
-      found instanceof Error ? undefined : found && withSections(found)
+      found instanceof Error ? undefined : found && withSections(found, this.#init.parts.sections)
     const spans: UndoneSpan[] = []
     for (const step of batch.steps)
       if (this.#isWrite(step) || step.kind === 'unchanged') this.#goingBack.add(this.#target(step.name).key)
@@ -590,8 +587,8 @@ class Restore {
 
   /** Withdraws the letters that a deletion has left for the workflows in `restored`, or somebody would finish those by hand. */
   async #withdrawStubs(restored: readonly TaskQueueChange[]): Promise<void> {
-    for (const head of restored.flatMap((change) => headIn(change) ?? []))
-      await this.#init.parts.withdrawLetter(nameOfWorkflowStub((head.next ?? head).key))
+    const { parts } = this.#init
+    for (const name of stubsOf(parts, restored)) await parts.withdrawLetter(name)
   }
 
   /**

@@ -10,11 +10,10 @@
 
 import { inParallel } from '../../../../checkpoint/archive/in-parallel.ts'
 import type { MakeRef } from '../../../../checkpoint/records/reference.ts'
+import type { SectionType } from '../../../../checkpoint/records/sections.ts'
 import { type ActorKey, actorOfCaller, type CallerId, typeOfActor } from '../../../../mesh/ids.ts'
 import { splitLabel } from '../../../kernel/transaction/links.ts'
 import { isReserved } from '../../../kernel/type/reserved.ts'
-import { CONNECTION_SECTION } from '../../connections/connection-table.ts'
-import { WORKFLOW_SECTION } from '../../workflows/workflow-table.ts'
 import type { HistoryReader, HistorySpan } from '../history/history-reader.ts'
 import type { HistoryLine } from '../history/history-scan.ts'
 import { type OutgoingWrite, outgoingWritesIn } from '../history/outgoing-writes.ts'
@@ -40,6 +39,7 @@ export class SplitTransactions {
   readonly unchecked = new Set<ActorKey>()
   readonly #history: HistoryReader
   readonly #makeRef: MakeRef
+  readonly #sections: readonly SectionType[]
   readonly #present: PastActors
   /** The time of the restore point. */
   readonly #after: number
@@ -55,7 +55,7 @@ export class SplitTransactions {
 
   /** `unlinkedRoots`: the methods that have been transactions without leaving a link, as under mesh version 1. */
   constructor(
-    { history, makeRef }: PastParts,
+    { history, makeRef, sections }: PastParts,
     present: PastActors,
     after: number,
     unlinkedRoots?: ReadonlySet<string>,
@@ -63,6 +63,7 @@ export class SplitTransactions {
     this.#unlinkedRoots = unlinkedRoots
     this.#history = history
     this.#makeRef = makeRef
+    this.#sections = sections
     this.#present = present
     this.#after = after
   }
@@ -104,7 +105,7 @@ export class SplitTransactions {
     for (const record of records) {
       const after = await this.#history.stateAt(entry, record, this.#makeRef).catch(() => undefined)
       if (after === undefined) return false
-      this.#noteTargets(writesOf(withSections(after)), lastTask)
+      this.#noteTargets(writesOf(withSections(after, this.#sections)), lastTask)
     }
     return true
   }
@@ -157,9 +158,12 @@ export class SplitTransactions {
 }
 
 /** Reads the sections of a replayed task queue. Until then, it lacks the task numbers of steps, and keeps the trails of ended ones. */
-export function withSections<Actor extends Pick<PastActor, 'taskQueue'>>(actor: Actor): Actor {
+export function withSections<Actor extends Pick<PastActor, 'taskQueue'>>(
+  actor: Actor,
+  sections: readonly SectionType[],
+): Actor {
   try {
-    actor.taskQueue.sections.readAll([WORKFLOW_SECTION, CONNECTION_SECTION])
+    actor.taskQueue.sections.readAll(sections)
   } catch {
     // An unknown or damaged section stays unread, and then the history is searched.
   }

@@ -9,7 +9,6 @@
 
 import { isTombstone } from '../../../../checkpoint/records/records.ts'
 import type { StateAndInit } from '../../../../checkpoint/records/replay.ts'
-import type { TaskQueue } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { type ActorKey, actorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
 import type { RegistryState } from '../../../../mesh/registry/types.ts'
@@ -20,26 +19,21 @@ import { lengthOf, type Moment } from '../../past/archive/moment.ts'
 import type { Backups } from '../../past/backup/backup.ts'
 import { type ActorBlocks, inBatches, namesIn, type PastActors } from '../../past/backup/past-actors.ts'
 import type { PastParts } from '../../past/parts.ts'
-import { workflowsIn } from '../../workflows/workflow-table.ts'
 import type { ActorInBlock, JournalCut } from '../query-requests.ts'
 import { checkKnown } from './changes.ts'
 import { cursorOf, eraOf, type FeedCursor, NOTHING, offsetOf, textOfCursor } from './cursor.ts'
 import { StatesInMemory } from './states-in-memory.ts'
 
-/** The stored work of actors, which their states do not include. */
-export interface LeftBehind {
-  alarms: number
-  sends: number
-  workflows: number
-  /** Half-done calls. */
-  calls: number
-}
+/** The stored work of actors, which their states do not include: the number of items, by the name of their kind. */
+export type LeftBehind = Record<string, number>
 
 /** Follows the last change. */
 export interface ExportEnd {
   /** Wall-clock milliseconds. */
   readonly at: number
   readonly leftBehind: LeftBehind
+  /** For each name in `leftBehind`, what users call one item. A node of 0.7 sends none. */
+  readonly nouns?: Readonly<Record<string, string>>
   /** The actors whose records cannot be replayed, each with the reason. */
   readonly unreadable: readonly string[]
   /** Only if states could not be migrated, and were given as they are stored: their number, and the first with its reason. */
@@ -104,7 +98,8 @@ async function* statesIn(
   const cut = cutOf(moment, registryOf(parts.mesh))
   const cursor = since?.after ?? textOfCursor({ era, known: NOTHING, read: NOTHING, first: cut })
   const { named, mayHave } = await scopeOf(present, type, since)
-  const leftBehind = { alarms: 0, sends: 0, workflows: 0, calls: 0 }
+  const counted = parts.kinds.filter(({ on }) => on.export === 'counted')
+  const leftBehind: LeftBehind = Object.fromEntries(counted.map(({ name }) => [name, 0]))
   const unreadable: string[] = []
   let unmigrated: ExportEnd['unmigrated']
   /** A state that this peer cannot migrate stays as it is stored. Its `version` says so, and an import migrates it. */
@@ -128,7 +123,8 @@ async function* statesIn(
         const found = replayed.get(actor)
         if (found instanceof Error) unreadable.push(`${actor}: ${found.message}`)
         if (found === undefined || found instanceof Error) continue
-        if (!isTombstone(found)) count(leftBehind, found.taskQueue)
+        if (!isTombstone(found))
+          for (const { name, items } of counted) leftBehind[name]! += [...items(actor, found)].length
         if (found.absence === undefined) stored = found
         else if (!mayHave(actor)) continue
       }
@@ -146,7 +142,8 @@ async function* statesIn(
   }
   const last = unreadable.length > 0 ? cursor : textOfCursor({ era, known: cut, read: cut })
   if (held) yield { ...held, cursor: last } // [export-cursor-comes-last]
-  yield { at: moment.at, leftBehind, unreadable, ...(unmigrated && { unmigrated }) }
+  const nouns = Object.fromEntries(counted.map(({ name, noun }) => [name, noun]))
+  yield { at: moment.at, leftBehind, nouns, unreadable, ...(unmigrated && { unmigrated }) }
 }
 
 function inLastBlock(present: PastActors, named: ActorBlocks): readonly ActorInBlock[] {
@@ -166,13 +163,6 @@ async function* located(present: PastActors, type: string, names: ChangedNames):
   for await (const { name } of names)
     if (actors.push(actorKey(type, name)) >= LOCATED_AT_ONCE) yield* await present.locate(actors.splice(0))
   yield* await present.locate(actors)
-}
-
-function count(left: LeftBehind, taskQueue: TaskQueue): void {
-  left.alarms += taskQueue.alarmCount
-  left.sends += taskQueue.sendCount
-  left.calls += taskQueue.callCount
-  left.workflows += [...workflowsIn(taskQueue).all()].length
 }
 
 /** The moment as a position in the change feed. `now` has the journals that were empty at the moment, or have grown since. */
