@@ -280,7 +280,10 @@ sweep(['itself', 'an alarm', 'the admin', 'force', 'a retry under way', 'crashes
     expect(await isInLogs(ADDRESS)).toBe(false)
     const stubs = await node.admin.deadLetters.list()
     const stub = { type: 'Mailer', method: 'mail', code: 'ERASED', args: [], from: undefined }
-    expect(stubs).toMatchObject(hasLastSend ? [stub, stub] : [stub])
+    const { send, workflow = [] } = Object.groupBy(stubs, ({ kind }) => kind)
+    expect(send).toMatchObject(hasLastSend ? [stub, stub] : [stub])
+    // A workflow that is being retried has no letter that could leave a stub.
+    if (how !== 'a retry under way') expect(workflow).toMatchObject([{ code: 'ERASED', args: [] }])
     await node.admin.deadLetters.retry([stubs[0]!.id], { force: true })
     expect(await node.admin.deadLetters.list()).toEqual(stubs)
   },

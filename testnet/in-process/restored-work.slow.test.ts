@@ -12,6 +12,9 @@ class Account extends Actor {
   charge(): void {
     bank.charges++
   }
+  remind(): void {
+    void this.context.actor(Order, 'one').send.pay(20)
+  }
 }
 
 class Order extends Actor {
@@ -23,6 +26,10 @@ class Order extends Actor {
   }
   approve(): void {
     this.state.isApproved = true
+  }
+  pay(_euros: number): void {
+    if (bank.isDown) throw new Error('down')
+    bank.charges++
   }
   replace(): void {
     this.workflows.cancel('order')
@@ -127,6 +134,35 @@ test('a workflow that had failed needs only one retry', async () => {
   expect(await outcome()).toEqual([1, PARKED])
   await retry()
   expect(await outcome()).toEqual([2])
+})
+
+describe('[letters-come-back-with-actor]', () => {
+  async function withLetter() {
+    const staged = await stage(1, 'alarm', 48 * HOUR)
+    bank.isDown = true
+    await staged.mesh.actor(Account, 'ada').remind()
+    await staged.mesh.advance(6 * MINUTE)
+    bank.isDown = false
+    return staged
+  }
+
+  test('a repeated restore brings a letter back once', async () => {
+    const { deleteAfter, outcome, retry } = await withLetter()
+    const restore = await deleteAfter()
+    await restore()
+    await restore()
+    expect(await outcome()).toEqual([0, 'send ACTOR_ERROR'])
+    await retry()
+    expect(await outcome()).toEqual([1])
+  })
+
+  test('the letter of a deleted sender comes back without its arguments', async () => {
+    const { mesh, deleteAfter, outcome } = await withLetter()
+    const restore = await deleteAfter()
+    await mesh.node.deleteActor(Account, 'ada')
+    await restore()
+    expect(await outcome()).toEqual([0, 'send ERASED'])
+  })
 })
 
 test('the successor of a cancelled workflow gets a dead letter of its own', async () => {

@@ -486,7 +486,8 @@ describe('a workflow that fails', () => {
       if (how === 'delete') await mesh.node.deleteActor('Job', 'a')
       else await (how === 'drop' ? mesh.node.admin.deadLetters.drop([letter!.id]) : job[how]())
       await mesh.advance('1h')
-      expect([await job.open(), await mesh.node.admin.deadLetters.list()]).toEqual([[], []])
+      const stubs = how === 'delete' ? [{ kind: 'workflow', code: 'ERASED' }] : []
+      expect([await job.open(), await mesh.node.admin.deadLetters.list()]).toMatchObject([[], stubs])
     },
   )
 })

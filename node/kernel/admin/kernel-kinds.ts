@@ -174,6 +174,8 @@ const SENDS = {
       "The actor's sends to itself are dropped. Those that others have made to it [depend on who deletes](../guide/lifecycle.md#restarting-and-deleting).",
     restore: 'One that was on its way between two restored actors is delivered again.',
     restoreDeleted: 'The deletion has delivered it.',
+    export: "The export counts the sends of the type's actors, and the app's sends to them.",
+    upgrade: 'One that 0.7 has made has no stamp, so a deletion of its target does not stop it.',
   },
   // Unlike all other work, sends also leave an actor that no longer exists.
   items: (_actor, { taskQueue }) =>
@@ -249,6 +251,7 @@ const ANSWERS = {
       "Nothing converts it, so a rerun or a retry fails with `AMBIGUOUS_RERUN`, unless the entry of `migrateWork` is `'unchanged'`. A `once` that has returned nothing, such as a mail, is no obstacle.",
     deletion: 'That is the letter of its call or its workflow.',
     erasure: 'If its method has to run again, that fails with `AMBIGUOUS_RERUN`.',
+    export: 'The export counts its call or its workflow.',
   },
   items: none,
   comeBack: none,
@@ -332,17 +335,19 @@ const DEAD_LETTER_KIND = {
     deletion: 'dropped',
     erasure: 'kept',
     restore: 'kept',
-    restoreDeleted: 'dropped',
+    restoreDeleted: 'restored',
     backup: 'kept',
-    export: 'left out',
+    export: 'counted',
     check: 'checked',
     upgrade: 'kept',
   },
   notes: {
     deletion:
-      'One for half-done work with effects elsewhere stays, without arguments. So does one for a send that the actor has made.',
+      'One for a workflow, or for half-done work with effects elsewhere, stays without arguments. So does one for a send that the actor has made.',
     erasure: 'The failed sends of an actor that has deleted itself lose their arguments.',
     restore: 'One for a send between two restored actors comes back.',
+    restoreDeleted:
+      'It may have been retried or dropped since. One that the deletion has left without arguments stays so, unless its workflow comes back.',
     backup: 'The mesh retries none by itself.',
   },
   *items(actor, { state }) {

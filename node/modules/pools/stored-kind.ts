@@ -52,7 +52,7 @@ export const POOL_JOBS = {
     restore: 'kept',
     restoreDeleted: 'kept',
     backup: 'waits',
-    export: 'left out',
+    export: 'counted',
     check: 'checked',
     upgrade: 'kept',
   },

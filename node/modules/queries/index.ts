@@ -1,7 +1,7 @@
 // What code outside node/ may use of queries. The test mesh checks classes before it has a peer, and the simulator drops claims.
 
 export { BootRequests } from './boot-requests.ts'
-export type { ExportEnd } from './feed/export.ts'
+export { type ExportEnd, exportOf } from './feed/export.ts'
 export { NameLists } from './feed/shard-names.ts'
 export type { UnreadyType } from './migration/trials.ts'
 export { CLAIM, MOST_PREFIXES, MOST_ROWS } from './query-requests.ts'

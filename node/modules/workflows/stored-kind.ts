@@ -90,7 +90,7 @@ export const WORKFLOWS = {
     deletion:
       'No `catch` or `finally` runs. It leaves no letter if its last turn deletes the actor, or if you have cancelled it, and it is in no step with `cancellable: false`.',
     restoreDeleted:
-      'The letter of the deletion is withdrawn. Unless it still sleeps, it may have gone on, so it becomes a dead letter that can be retried.',
+      'The letter of the deletion is withdrawn, unless it names writes. Unless it still sleeps, it may have gone on, so it becomes a dead letter that can be retried.',
     check: 'The check runs no code, so it cannot see that steps have changed.',
   },
   *items(actor, { taskQueue, absence }) {

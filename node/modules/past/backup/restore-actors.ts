@@ -28,7 +28,7 @@ import { inSlices, type Sliced } from '../../../../checkpoint/records/slices.ts'
 import type { SendEntry, TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
-import { type ActorKey, actorCaller, actorKey, nameOfActor } from '../../../../mesh/ids.ts'
+import { type ActorKey, actorCaller, actorKey, nameOfActor, typeOfActor } from '../../../../mesh/ids.ts'
 import { isDowngraded, liveHostsOf, shardsOfType } from '../../../../mesh/registry/migrations.ts'
 import { FIRST_VERSION } from '../../../../mesh/versions.ts'
 import { CodedError, hasCode, MeshError } from '../../../api/errors.ts'
@@ -43,12 +43,13 @@ import type {
 import { MAX_NAME } from '../../../api/unfit-values.ts'
 import { checkHost } from '../../../driver/rights.ts'
 import { currentOf, FITS, type SentState, toSend } from '../../../kernel/activation/run/system-calls.ts'
-import { keepLetter } from '../../../kernel/admin/dead-letters.ts'
+import { keepLetter, stubOf } from '../../../kernel/admin/dead-letters.ts'
 import type { Directory } from '../../../kernel/admin/directory.ts'
 import { replaceState } from '../../../kernel/admin/replace-state.ts'
 import { STORED_FOR } from '../../../kernel/call/internal-options.ts'
 import type { Target } from '../../../kernel/call/target.ts'
-import { IMPORT, KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
+import type { FailedWork } from '../../../kernel/task-queue/failed-work.ts'
+import { IMPORT, isReserved, KV_TYPE, RESTORE, refuseReserved } from '../../../kernel/type/reserved.ts'
 import { ArchiveReader, iso, readSource, timeOption, userErrorOf } from '../archive/archive-reader.ts'
 import { lengthOf } from '../archive/moment.ts'
 import type { PastParts } from '../parts.ts'
@@ -233,6 +234,8 @@ class Restore {
   readonly #failed = new Set<string>()
   /** The actors of the range that keep their present states. */
   readonly #staying = new Set<ActorKey>()
+  /** The actors of the earlier moment that were deleted since, even if their names have new actors. */
+  readonly #deletedSince = new Set<ActorKey>()
   /** The actors that have their earlier states afterwards, or are deleted. Filled only for `#transactions`. */
   readonly #goingBack = new Set<ActorKey>()
   /** The records of the actors that exist at neither moment. Filled only for `#transactions`. */
@@ -350,6 +353,7 @@ class Restore {
     }
     const wanted = await this.#inPresentShape(then)
     const isSameLife = exists(now) && now.entry.incarnation === then.entry.incarnation
+    if (!isSameLife && !(now instanceof Error)) this.#deletedSince.add(then.entry.key)
     const { parts, present } = this.#init
     const alarms =
       isSameLife || now instanceof Error ? [] : scheduledWorkOf(parts, then.taskQueue, present.moment.at)
@@ -609,12 +613,25 @@ class Restore {
 
   /** [letters-go-back-too]. A target that keeps its present state has the effect of the retry already. */
   async #bringLettersBack(): Promise<void> {
-    for (const [identity, letter] of this.#deadThen.letters) {
+    const { parts } = this.#init
+    const stays = (actor: ActorKey) => this.#staying.has(actor) || this.#failed.has(nameOfActor(actor))
+    for (const [identity, letter] of this.#deadThen.letters)
+      if (!stays(letter.target) && !this.#deadNow.letters.has(identity))
+        await keepLetter(parts, asBroughtBack(letter, parts.mesh.stamps.read()))
+    for (const [identity, letter] of this.#deadThen.fromElsewhere) {
       const { target } = letter
-      const stays = this.#staying.has(target) || this.#failed.has(nameOfActor(target))
-      if (!stays && !this.#deadNow.letters.has(identity))
-        await keepLetter(this.#init.parts, asBroughtBack(letter))
+      if (stays(target) || !this.#deletedSince.has(target) || this.#deadNow.fromElsewhere.has(identity))
+        continue
+      const whole = asBroughtBack(letter, parts.mesh.stamps.read()) // [letters-come-back-with-actor]
+      await keepLetter(parts, (await this.#hasDeletedSender(letter)) ? stubOf(letter) : whole)
     }
+  }
+
+  /** Whether the letter is from an actor outside the range that no longer exists, and so must not get its arguments back. */
+  async #hasDeletedSender({ origin: { from } }: FailedWork): Promise<boolean> {
+    const { span, present } = this.#init
+    if (from === undefined || isReserved(typeOfActor(from)) || isWithin(span, from)) return false
+    return !exists((await present.read(await present.locate([from]))).get(from))
   }
 
   async #sendAgain(send: SendEntry & SendBetween): Promise<void> {

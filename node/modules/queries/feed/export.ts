@@ -15,6 +15,8 @@ import type { RegistryState } from '../../../../mesh/registry/types.ts'
 import type { Change } from '../../../api/indexes.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { argumentsIn } from '../../../kernel/call/target.ts'
+import { isReserved } from '../../../kernel/type/reserved.ts'
+import type { StoredActor, StoredKind } from '../../../kernel/type/stored-kind.ts'
 import { lengthOf, type Moment } from '../../past/archive/moment.ts'
 import type { Backups } from '../../past/backup/backup.ts'
 import { type ActorBlocks, inBatches, namesIn, type PastActors } from '../../past/backup/past-actors.ts'
@@ -100,6 +102,11 @@ async function* statesIn(
   const { named, mayHave } = await scopeOf(present, type, since)
   const counted = parts.kinds.filter(({ on }) => on.export === 'counted')
   const leftBehind: LeftBehind = Object.fromEntries(counted.map(({ name }) => [name, 0]))
+  const count = (actor: ActorKey, stored: StoredActor): void => {
+    const isOwn = typeOfActor(actor) === type
+    for (const { name, items } of counted)
+      for (const item of items(actor, stored)) if (isOwn || item.type === type) leftBehind[name]!++
+  }
   const unreadable: string[] = []
   let unmigrated: ExportEnd['unmigrated']
   /** A state that this peer cannot migrate stays as it is stored. Its `version` says so, and an import migrates it. */
@@ -123,8 +130,7 @@ async function* statesIn(
         const found = replayed.get(actor)
         if (found instanceof Error) unreadable.push(`${actor}: ${found.message}`)
         if (found === undefined || found instanceof Error) continue
-        if (!isTombstone(found))
-          for (const { name, items } of counted) leftBehind[name]! += [...items(actor, found)].length
+        if (!isTombstone(found)) count(actor, found)
         if (found.absence === undefined) stored = found
         else if (!mayHave(actor)) continue
       }
@@ -140,10 +146,33 @@ async function* statesIn(
       }
     }
   }
+  if (since === undefined) for await (const found of builtInActors(parts, present, counted)) count(...found)
   const last = unreadable.length > 0 ? cursor : textOfCursor({ era, known: cut, read: cut })
   if (held) yield { ...held, cursor: last } // [export-cursor-comes-last]
   const nouns = Object.fromEntries(counted.map(({ name, noun }) => [name, noun]))
   yield { at: moment.at, leftBehind, nouns, unreadable, ...(unmigrated && { unmigrated }) }
+}
+
+/**
+ * The mesh's own actors that store `kinds` for the app's types, such as the outboxes of the app. Those that cannot be read are left
+ * out, because an export may be the way to save the states of a damaged mesh.
+ */
+async function* builtInActors(
+  { logger }: PastParts,
+  present: PastActors,
+  kinds: readonly StoredKind[],
+): AsyncGenerator<readonly [ActorKey, StoredActor]> {
+  for (const type of kinds.flatMap(({ places }) => places)) {
+    if (typeof type !== 'string' || !isReserved(type)) continue
+    try {
+      const named = namesIn(present.journalsOf(type), { from: `${type}/`, to: `${type}0` })
+      for await (const batch of inBatches(named, () => present.bytes))
+        for (const [actor, found] of await present.read(batch))
+          if (found !== undefined && !(found instanceof Error) && !isTombstone(found)) yield [actor, found]
+    } catch (err) {
+      logger.warn({ type, err }, 'an export could not count all the work that it leaves behind')
+    }
+  }
 }
 
 function inLastBlock(present: PastActors, named: ActorBlocks): readonly ActorInBlock[] {
