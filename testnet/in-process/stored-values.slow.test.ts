@@ -1,4 +1,5 @@
 // The answers of `once` and the data of connections that one release stores, and another one meets. An order costs 20 euros.
+// sim/cells/ has the plain cases of a raised version and a rollback.
 
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Actor, type ActorClass, type Connection, type StoredWork, type Workflow } from '../../node/index.ts'
@@ -110,24 +111,6 @@ describe.each([
   ['a send that has thrown', 'fail'],
   ['an interrupted step', 'start'],
 ])('[outdated-answer-fails-rerun]: %s', (_, method) => {
-  test.each([
-    ['a raised version', 1, 100],
-    ['a rollback', 100, 1],
-  ])('becomes a dead letter after %s, and a forced retry asks anew', async (_, before, after) => {
-    const { mesh, world, send, deploy, chargedInTheEnd } = await stage(before, before === 1 ? {} : CENTS)
-    await send(method)
-    if (after === 1) await mesh.node.admin.actors.migrate('Account', { to: 0 })
-    await deploy(after, after === 1 ? {} : CENTS)
-    await mesh.advance('1 minute')
-    await mesh.restart(mesh.peers[0]!) // The mark has to be in the records.
-    expect([await chargedInTheEnd(), world.works]).toEqual([[], 1])
-    const letters = await mesh.node.admin.deadLetters.list()
-    expect(letters).toMatchObject([{ code: 'AMBIGUOUS_RERUN' }])
-    expect(JSON.stringify(letters)).toContain(`once is from version ${before === 1 ? 0 : 1} of Account`)
-    await mesh.node.admin.deadLetters.retry([letters[0]!.id], { force: true })
-    expect(await chargedInTheEnd()).toEqual([20 * after])
-  })
-
   test("goes on if the version is 'unchanged'", async () => {
     const { world, send, deploy, chargedInTheEnd } = await stage()
     await send(method)
