@@ -494,6 +494,8 @@ export interface Ruling {
   readonly rivals: NamesByKey
   /** Another function than the asker's may have made rows [doubted-rows-prove-nothing]. 0.7 does not know this field. */
   readonly isInDoubt?: boolean | undefined
+  /** The only reason for `isInDoubt` is a new host of a type with few actors [precaution-is-cheap]. */
+  readonly isPrecaution?: boolean | undefined
 }
 
 /** From the owner of an actor to a replica of the index (ADR 0061). */
@@ -512,7 +514,13 @@ export const CLAIM = requestType(
     promised: optional(ballot),
     placement: name,
   }),
-  object<Ruling>({ why: text(), holders: namesByKey, rivals: namesByKey, isInDoubt: optional(flag) }),
+  object<Ruling>({
+    why: text(),
+    holders: namesByKey,
+    rivals: namesByKey,
+    isInDoubt: optional(flag),
+    isPrecaution: optional(flag),
+  }),
 )
 
 export interface OpinionRequest extends Pick<ClaimRequest, 'type' | 'index' | 'name'> {

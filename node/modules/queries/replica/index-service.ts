@@ -545,7 +545,7 @@ export class IndexService {
       catchUp: () => replica.indexer!.catchUp(),
       prepared: (key) => preparedIn(replica.stored.held, replica.info, rowsWithKey(key)),
       allPrepared: () => replica.stored.held?.map(([name]) => name) ?? [],
-      isInDoubt: (asked) => replica.indexer!.isInDoubt(replica, asked),
+      doubtOf: (asked) => replica.indexer!.doubtOf(replica, asked),
       holders: (asked) => this.#holders(replica, asked),
     })
     return replica.arbiter.rule(claim)

@@ -29,6 +29,7 @@ import { FEW_ACTORS, type QueryParts } from '../parts.ts'
 import type { ClaimRequest } from '../query-requests.ts'
 import { definitionAt, textAt } from '../rows/index-hosts.ts'
 import type { IndexInfo } from '../rows/indexes.ts'
+import type { Doubt } from '../unique/arbiter.ts'
 import {
   actorsIn,
   failedIn,
@@ -142,17 +143,19 @@ export class Verifier {
     if (this.#round !== undefined && replica.info.isUnique) addFunctions(replica, [REPLACED])
   }
 
-  /** Whether there is a reason to think that another function than that of the claim has made rows. */
-  isInDoubt(replica: Verified, claim: ClaimRequest): boolean {
+  /** The reason to think that another function than that of the claim has made rows. Undefined if there is none. */
+  doubtOf(replica: Verified, claim: ClaimRequest): Doubt | undefined {
     this.noteOwners()
     const { stored, verifiedBy } = replica
+    if (
+      stored.functions?.some(([definition, text]) => definition === claim.definition && text !== claim.text)
+    )
+      return 'other function'
     const actors = actorsIn(stored)
     // Any new host may have a changed helper. That is reason enough if the states are few.
     const isRollingOut = this.#hosts.size > 1 && this.#init.clock.now() < this.#rolloutEndsAt
     const areFew = actors > 0 && Math.max(actors, stored.rows) <= FEW_ACTORS
-    if (areFew && (verifiedBy === undefined || isRollingOut)) return true
-    const { functions = [] } = stored
-    return functions.some(([definition, text]) => definition === claim.definition && text !== claim.text)
+    return areFew && (verifiedBy === undefined || isRollingOut) ? 'new host' : undefined
   }
 
   /** The texts of the functions that make the rows of a unique index at present. */

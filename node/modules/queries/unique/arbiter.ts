@@ -44,6 +44,9 @@ export function placementOf(registry: RegistryState, type: string): string {
   return known.get(type)!
 }
 
+/** Why another function than that of a claim may have made rows. A new host is only a chance of one. */
+export type Doubt = 'other function' | 'new host'
+
 /** What an arbiter needs of its replica. */
 export interface ArbitratedRows {
   /** Resolves when the rows have every call that was answered before. */
@@ -53,7 +56,7 @@ export interface ArbitratedRows {
   /** The actors whose open commits move any rows. */
   allPrepared(): readonly string[]
   /** See `Ruling.isInDoubt`. */
-  isInDoubt(claim: ClaimRequest): boolean
+  doubtOf(claim: ClaimRequest): Doubt | undefined
   /** The actors whose present rows have the keys, or why the rows cannot tell whether a key of that definition is free. */
   holders(claim: ClaimRequest): Promise<NamesByKey | string>
 }
@@ -144,12 +147,13 @@ export class Arbiter {
     // [other-function-is-rival]
     const strangers = others.flatMap(({ peer }) => intentsAt.get(peer) ?? []).flatMap(([, names]) => names)
     const anyRivals = others.length === 0 ? [] : [...new Set([...strangers, ...this.#rows.allPrepared()])]
-    const wasInDoubt = others.length > 0 || this.#rows.isInDoubt(claim)
+    const doubtBefore = others.length > 0 ? 'other function' : this.#rows.doubtOf(claim)
     const holders =
       !claim.isConversion && owners.some(isEarlier)
         ? 'a host with an earlier version of it still has actors of the type'
         : await this.#rows.holders(claim)
     if (typeof holders === 'string') return { why: holders, holders: [], rivals: [] }
+    const doubts = [doubtBefore, this.#rows.doubtOf(claim)].filter((doubt) => doubt !== undefined)
     return {
       why: '',
       holders: withNames(
@@ -161,7 +165,7 @@ export class Arbiter {
           [...(intents.get(key) ?? []), ...prepared.get(key)!, ...(n === 0 ? anyRivals : [])],
         ]),
       ),
-      ...((wasInDoubt || this.#rows.isInDoubt(claim)) && { isInDoubt: true }),
+      ...(doubts.length > 0 && { isInDoubt: true, isPrecaution: !doubts.includes('other function') }),
     }
   }
 

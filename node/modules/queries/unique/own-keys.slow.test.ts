@@ -1,7 +1,9 @@
 // Releases that change the function of a unique index, and leave its version as it is.
 
+import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { MemoryTable } from '../../../../checkpoint/store/sorted-table.ts'
+import { Bottleneck } from '../../../../testnet/in-process/slow-stream.ts'
 import { type NodeInit, runtimeMesh } from '../../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../../api/actor.ts'
 import type { MeshError } from '../../../api/errors.ts'
@@ -154,6 +156,27 @@ test('a host without the memory for all keys gives out none, until the rollout h
   await expect(mesh.await(call('b1', 'y'))).rejects.toThrow(/too little memory.*one build on all hosts/)
   await restartAll(New)
   expect(await set('b1', 'y')).toBe('ok')
+})
+
+test('[precaution-is-cheap]: after a restart, a claim does not wait for all of a few large states', {
+  tags: 'night',
+}, async () => {
+  const Large = class User extends Exact {
+    override state = { nick: '', photo: new Uint8Array(0) }
+    override register(nick: string) {
+      this.state.nick = nick
+      if (nick.startsWith('m')) this.state.photo = new Uint8Array(randomBytes(500_000))
+    }
+  }
+  const { mesh, set, upgrade } = await stage(Large)
+  for (let n = 0; n < 80; n++) await set(`m${n}`, `m${n}`)
+  await upgrade('b', Large)
+  await mesh.clock.run(10_000)
+  for (const to of mesh.nodes.keys()) {
+    const downlink = new Bottleneck(3_000_000)
+    for (const from of mesh.nodes.keys()) if (from !== to) mesh.network.slow(from, to, downlink)
+  }
+  expect([await set('b1', 'Ada'), await set('b2', 'Ada')]).toEqual(['ok', 'TAKEN'])
 })
 
 test('[functions-before-rows]: after all peers have restarted at once, a large type refuses the value of a row that is still old', {

@@ -12,6 +12,8 @@
 // - [doubted-rows-prove-nothing] While another function may have made rows, a key is free only if the claiming host's function
 //   makes it of no other state. The states are read after the ruling, so they have the change of each intent that has ended.
 //   A state that this class cannot read counts with its rows, as it does for any other claim.
+// - [precaution-is-cheap] A new host alone is a reason to read all states only if they are few and small. Otherwise each restart
+//   would stop the claims of an unchanged function until every host has read them.
 // - [each-function-has-a-say] An owner also shows the new state to the hosts with another function. Otherwise an old host would
 //   give "ADA" to Bob, and the release would begin with a duplicate.
 
@@ -41,7 +43,7 @@ const KEY_BYTES = 200
 const MEMORY_SHARE = 1 / 4
 /** How long a claim keeps its intent while the states are read for the first time. */
 const FIRST_PASS_MS = 1000
-/** The most bytes of states that `differsFromOwners` reads, because a claim waits for it. */
+/** The most bytes of states that a host reads without a sign of another function, because a claim waits for them. */
 const COMPARED_BYTES = 4 * 1024 * 1024
 /** No index has this definition. An owner that is asked for its rows therefore adds the state from which it has made them. */
 const NO_DEFINITION = 'none'
@@ -66,6 +68,8 @@ export class OwnKeys {
   #comparison: { readonly owners: string; readonly differs: Promise<boolean> } | undefined
   /** The registry for which `#comparison` is known to be that of the owners. */
   #comparedIn: RegistryState | undefined
+  /** The result of `areStatesSmall` since the rows have come into doubt. */
+  #areSmall: Promise<boolean> | undefined
 
   constructor(parts: QueryParts, type: TypeInfo, index: IndexInfo) {
     this.#parts = parts
@@ -97,6 +101,15 @@ export class OwnKeys {
     }
     this.#comparedIn = registry
     return this.#comparison.differs
+  }
+
+  /** Whether the states of a type with few actors can be read while a claim waits [precaution-is-cheap]. */
+  areStatesSmall(): Promise<boolean> {
+    this.#areSmall ??= this.#weigh().catch((error: unknown) => {
+      this.#areSmall = undefined
+      throw error
+    })
+    return this.#areSmall
   }
 
   /**
@@ -142,6 +155,7 @@ export class OwnKeys {
   endDoubt(): void {
     if (this.#reading !== undefined) this.#comparison = undefined
     this.#reading = undefined
+    this.#areSmall = undefined
   }
 
   #newFeed(): ChangeFeed {
@@ -178,6 +192,16 @@ export class OwnKeys {
       throw error
     }
     return reading
+  }
+
+  async #weigh(): Promise<boolean> {
+    const actors = await this.#parts.firstActors(this.#type.name, FEW_ACTORS)
+    let bytes = 0
+    for await (const found of this.#newFeed().latest(actors, { want: STORED, isBackground: false })) {
+      for (const latest of found) bytes += latest?.[2]?.state?.[0].length ?? 0
+      if (bytes > COMPARED_BYTES) return false
+    }
+    return true
   }
 
   async #compare(): Promise<boolean> {

@@ -68,6 +68,7 @@ interface ClaimObstacle {
 interface RuledClaim {
   readonly differs: boolean
   readonly isInDoubt: boolean
+  readonly isPrecaution: boolean
   readonly isOther: (name: string) => boolean
   readonly partners: readonly string[]
 }
@@ -268,10 +269,11 @@ export class UniqueValues {
       return { kind, why: 'another actor is about to take it' }
     }
     if (claimant.isConversion) return undefined
-    const isInDoubt = rulings.some((ruling) => ruling.isInDoubt)
+    const doubted = rulings.filter(({ isInDoubt }) => isInDoubt)
     return this.#checkOwnKeys(actor, added, {
       differs,
-      isInDoubt,
+      isInDoubt: doubted.length > 0,
+      isPrecaution: doubted.every(({ isPrecaution }) => isPrecaution),
       isOther,
       partners: claimant.partners ?? [],
     })
@@ -281,7 +283,7 @@ export class UniqueValues {
   async #checkOwnKeys(
     actor: ActorKey,
     added: AddedKeys,
-    { differs, isInDoubt, isOther, partners }: RuledClaim,
+    { differs, isInDoubt, isPrecaution, isOther, partners }: RuledClaim,
   ): Promise<ClaimObstacle | undefined> {
     const { index, keys } = added
     const type = typeOfActor(actor)
@@ -294,7 +296,8 @@ export class UniqueValues {
       claims.differs = differsNow
       // The arbiter has not looked for the rivals of a function that differs [other-function-is-rival].
       if (differsNow && !differs) return outage(index, 'its function differs between the hosts')
-      if (differsNow || isInDoubt) areHeld = await own.areHeld(keys, (other) => isOther(nameOfActor(other)))
+      const needsStates = differsNow || (isInDoubt && (!isPrecaution || (await own.areStatesSmall())))
+      if (needsStates) areHeld = await own.areHeld(keys, (other) => isOther(nameOfActor(other)))
       areHeld ||= await this.#consult(actor, added, partners)
     } catch (error) {
       return outage(index, reasonOf(error))
