@@ -144,6 +144,20 @@ test.for(['in use', 'unused'])(
   },
 )
 
+test('two deletions at once both find that a name has no actor', async () => {
+  const { node } = await stage()
+  const deletion = () => node.deleteActor(User, 'ada').catch(({ code }) => code)
+  for (const _round of ['without records', 'with a tombstone'])
+    expect(await Promise.all([deletion(), deletion()])).toEqual(['NOT_FOUND', 'NOT_FOUND'])
+})
+
+test('the deletion of a name in an unused shard spares the call that follows it', async () => {
+  const { node, ada } = await stage()
+  const deleted = node.deleteActor(User, 'ada').catch(({ code }) => code)
+  await ada.note('later')
+  expect([await deleted, await ada.notes()]).toEqual(['NOT_FOUND', ['later']])
+})
+
 test('[deleted-stays-deleted]: the send waits for room, and so does one to another name', async () => {
   failing.clear()
   const mesh = await createTestMesh({ ...options, actors: { Patient }, peers: [{ resources: { bed: 1 } }] })
