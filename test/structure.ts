@@ -169,7 +169,11 @@ const BANNED: readonly (readonly [names: readonly string[], why: string])[] = [
 ]
 
 /** The files that give the others a replacement for a banned name. */
-const REPLACEMENTS: readonly string[] = ['node/entries.ts', 'node/ports/temporal.ts']
+const REPLACEMENTS: readonly string[] = [
+  'node/entries.ts',
+  'node/ports/temporal.ts',
+  'checkpoint/temporal.ts',
+]
 
 const isTest = (path: string): boolean => path.endsWith('.test.ts') || path.includes('/test-support/')
 const folderOf = (path: string): string => (path.includes('/') ? path.slice(0, path.indexOf('/')) : '')

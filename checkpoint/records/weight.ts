@@ -4,6 +4,7 @@
 //   its patches without drifting. The price: keys that objects share are counted in each object.
 
 import { BYTES, IN_1, IN_8, LIST, MAP, TAG, TEXT } from '../cbor.ts'
+import { builtInOf } from './built-ins.ts'
 import { visitChanges } from './growth.ts'
 import type { Patch } from './patches.ts'
 import { REFERENT, Reference } from './reference.ts'
@@ -23,7 +24,7 @@ export const MOST_PER_BYTE = 256
 const SLOT_BYTES = 8
 const STRING_BYTES = 24
 const OBJECT_BYTES = 56
-/** Also for the objects behind a typed array or a reference. */
+/** Also for the objects behind a typed array, a reference or a built-in value. */
 const COLLECTION_BYTES = 200
 
 export const sumOf = (one: Weight, other: Weight): Weight => ({
@@ -60,6 +61,12 @@ class Scale implements Weight {
       this.heap += sign * (COLLECTION_BYTES + name.length)
       this.arrays += sign * init.length
     } else {
+      const kind = builtInOf(table)
+      if (kind !== undefined) {
+        this.heap += sign * COLLECTION_BYTES
+        if (!kind.isImmutable) this.add(kind.toData(table), sign)
+        return
+      }
       this.heap += sign * OBJECT_BYTES
       for (const key in table) {
         this.add(key, sign)

@@ -1,17 +1,6 @@
-// The one source of Temporal. Some builds of Node 26 lack the global, such as that of conda-forge, and get a polyfill.
+// Temporal and its types. The codec needs Temporal too, so checkpoint/temporal.ts is where it comes from.
 
-import { createRequire } from 'node:module'
-import { PACKAGE_ROOT } from '../entries.ts'
-
-const require = createRequire(PACKAGE_ROOT)
-
-/** The global, if this Node.js or the app has set one. */
-export const globalTemporal = (): typeof Temporal | undefined => globalThis.Temporal
-
-/** The Temporal of Node.js, or else the polyfill, which is loaded at the first use and sets no global. */
-export function temporal(): typeof Temporal {
-  return globalTemporal() ?? require('temporal-polyfill').Temporal
-}
+export { globalTemporal, temporal } from '../../checkpoint/temporal.ts'
 
 export type Instant = Temporal.Instant
 export type PlainDateTime = Temporal.PlainDateTime

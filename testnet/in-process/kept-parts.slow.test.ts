@@ -137,7 +137,7 @@ test.each(['keep', 'keepInRead', 'storeNewDue'] as const)(
     await trainer.count()
     await trainer[keep]()
     await expect(trainer.postpone()).rejects.toThrow(
-      'a Date, Map or Set of the state was changed after its call had ended',
+      'a Date, URL, Map or Set of the state was changed after its call had ended',
     )
     expect(await trainer.storeDue()).toEqual([new Date(0), true])
   },

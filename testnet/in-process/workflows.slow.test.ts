@@ -501,7 +501,7 @@ test.each<[string, Code]>([
     (flow, job) => flow.step('s', () => job.context.actor(Job, 'b').send.note('x')),
   ],
   ['the name "first" is used twice', (flow) => flow.step('first', does('again'))],
-  ["which can't be stored", (flow) => flow.step('s', () => new URL('a:b'))],
+  ["which can't be stored", (flow) => flow.step('s', () => new WeakMap())],
   [
     'send the data in parts',
     (flow, job) =>
@@ -519,7 +519,7 @@ test.each<[string, Code]>([
   ],
   [
     'keep plain data there',
-    (flow, job) => flow.step('s', ({ update }) => update(() => job.post(new URL('a:b') as never))),
+    (flow, job) => flow.step('s', ({ update }) => update(() => job.post(new WeakMap() as never))),
   ],
   ['returned while "s" was waiting', async (flow) => void flow.sleep('s', 1)],
   [

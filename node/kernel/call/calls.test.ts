@@ -108,7 +108,7 @@ describe('calls', () => {
       [() => store.putFunction(), 'state.items[1].socket'],
       [() => store.returnFunction(), 'result.a[0]'],
       [() => store.put('x', { deep: [Symbol('s')] }), 'arguments[1].deep[0]'],
-      [() => store.put('x', new URL('http://localhost')), 'arguments[1]'],
+      [() => store.put('x', new WeakMap()), 'arguments[1]'],
     ]
     for (const [call, path] of cases) {
       const error = (await mesh.await(failure(call()))) as MeshError<'UNSERIALISABLE_STATE'>

@@ -2,16 +2,20 @@
 
 import { types } from 'node:util'
 import { classHere, typeOf } from '../../../checkpoint/realms.ts'
+import { builtInOf, ERROR } from '../../../checkpoint/records/built-ins.ts'
 import { isError, nameOf, textIn } from '../messages/thrown.ts'
 import { isObject } from './diff.ts'
 import { partOf } from './draft-part.ts'
 
 const DATE_SETTERS = Object.getOwnPropertyNames(Date.prototype).filter((name) => name.startsWith('set'))
+const URL_PARTS = Object.entries(Object.getOwnPropertyDescriptors(URL.prototype)).flatMap(
+  ([name, { set }]) => (set ? [name] : []),
+)
 
 export class Freezer {
   readonly #refusal: PropertyDescriptor
-  /** For each prototype of Dates, the one whose setters refuse. There can be several, because fake timers bring their own. */
-  readonly #datePrototypes = new WeakMap<object, object>()
+  /** For each prototype of Dates or URLs, the one whose setters refuse. There can be several, because fake timers bring their own. */
+  readonly #prototypes = new WeakMap<object, object>()
 
   /** `refuseChange` replaces the methods that change a Map, a Set or a Date in spite of `Object.freeze`. */
   constructor(refuseChange: () => never) {
@@ -22,11 +26,11 @@ export class Freezer {
   freezeDeeply(values: readonly unknown[]): ReadonlySet<object> {
     const all = new Set(values.filter(isData))
     for (const value of all) {
-      if (types.isTypedArray(value)) continue
+      // A search with a frozen RegExp would fail, because it sets `lastIndex`.
+      if (types.isTypedArray(value) || types.isRegExp(value)) continue
       if (types.isDate(value)) this.freezeDate(value)
-      const members =
-        types.isMap(value) || types.isSet(value) ? [...value.entries()].flat() : Object.values(value)
-      for (const member of members) if (isData(member)) all.add(member)
+      else if (value instanceof URL) this.freezeUrl(value)
+      for (const member of membersOf(value)) if (isData(member)) all.add(member)
       this.freeze(value)
     }
     return all
@@ -40,18 +44,37 @@ export class Freezer {
 
   /** Exchanges the prototype, because defining each setter on the Date would slow down every call that reaches one. */
   freezeDate(date: Date): void {
-    const present: object = Object.getPrototypeOf(date)
-    Reflect.setPrototypeOf(date, this.#datePrototypes.get(present) ?? this.#makeDatePrototype(present))
+    this.#refuseChanges(date, DATE_SETTERS)
   }
 
-  #makeDatePrototype(real: object): object {
-    const setters = Object.fromEntries(DATE_SETTERS.map((name) => [name, this.#refusal]))
+  freezeUrl(url: URL): void {
+    this.#refuseChanges(url, URL_PARTS)
+    this.#refuseChanges(url.searchParams, ['append', 'delete', 'set', 'sort'])
+  }
+
+  #refuseChanges(value: object, mutators: readonly string[]): void {
+    const present: object = Object.getPrototypeOf(value)
+    Reflect.setPrototypeOf(value, this.#prototypes.get(present) ?? this.#makePrototype(present, mutators))
+  }
+
+  #makePrototype(real: object, mutators: readonly string[]): object {
+    const setters = Object.fromEntries(
+      mutators.map((name) => {
+        const accessor = Object.getOwnPropertyDescriptor(real, name)
+        return [name, accessor?.set ? { ...accessor, set: this.#refusal.value } : this.#refusal]
+      }),
+    )
     // With its own `constructor`, the prototype does not make the encoder take the Date for an instance of a subclass.
     const refusing: object = Object.create(real, { ...setters, constructor: { value: real.constructor } })
-    this.#datePrototypes.set(real, refusing)
-    this.#datePrototypes.set(refusing, refusing) // Or a Date that every call stores would get an ever longer chain.
+    this.#prototypes.set(real, refusing)
+    this.#prototypes.set(refusing, refusing) // Or a Date that every call stores would get an ever longer chain.
     return refusing
   }
+}
+
+function membersOf(value: object): readonly unknown[] {
+  if (types.isMap(value) || types.isSet(value)) return [...value.entries()].flat()
+  return builtInOf(value) === ERROR ? ERROR.toData(value) : Object.values(value)
 }
 
 function mutatorsOf(value: object): readonly string[] {
@@ -65,7 +88,10 @@ const CONTAINERS: ReadonlySet<unknown> = new Set([Object, Array, Map, Set, undef
 export const isData = (value: unknown): value is object =>
   isObject(value) &&
   partOf(value) === undefined &&
-  (CONTAINERS.has(classHere(typeOf(value))) || types.isDate(value) || types.isTypedArray(value))
+  (CONTAINERS.has(classHere(typeOf(value))) ||
+    types.isDate(value) ||
+    types.isTypedArray(value) ||
+    builtInOf(value) !== undefined)
 
 /** The engine's errors for a write to a frozen object have no code. */
 const REFUSED_WRITE = /^Cannot (assign to read only|add|define|redefine|delete) property /
