@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { runInNewContext } from 'node:vm'
-import { afterEach, expect, test, vi } from 'vitest'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { SPECIAL_TAG } from '../cbor.ts'
 import { NoValue } from '../cbor-reader.ts'
 import { writeValue } from '../cbor-writer.ts'
@@ -8,8 +8,10 @@ import { temporal } from '../temporal.ts'
 import { builtInSamples, comparable } from '../test-support/built-ins.ts'
 import { copyOfData } from './built-ins.ts'
 import { decode, encode, encodeUser } from './codec.ts'
+import { frozen, OwnCopies } from './frozen.ts'
 import { Builder, encodePieces } from './pieces.ts'
 import { weightOf } from './weight.ts'
+import { forgetMesh, noteMesh, writingFor } from './writing-mesh.ts'
 
 const again = <T>(value: T): T => decode(encodeUser(value, 'value')) as T
 const polyfill = createRequire(import.meta.url)('temporal-polyfill/implementation').Temporal
@@ -94,4 +96,36 @@ test('large binary values go in pieces, and have their weight', () => {
   expect(weightOf(value).arrays).toBe(6000)
   for (const large of [new Error('a', { cause: 'b'.repeat(9000) }), new URL(`a:${'b'.repeat(9000)}`)])
     expect(weightOf(large).heap).toBeGreaterThan(9000)
+})
+
+test('[unknown-writer-is-oldest] code that names no mesh writes for the oldest one of its process', async () => {
+  const old = { registry: { version: 2 } }
+  const write = () => encodeUser({ at: /a/ }, 'value')
+  onTestFinished(() => forgetMesh(old))
+  noteMesh(old)
+  expect(write).toThrow('value.at is an instance of RegExp, which the mesh takes only after')
+  await writingFor({ registry: { version: 3 } }, async () => {
+    await Promise.resolve()
+    write()
+    expect(() => writingFor(old, write)).toThrow('mesh upgrade finalize')
+  })
+  old.registry.version = 3
+  noteMesh(old)
+  write()
+})
+
+test('[watcher-cannot-corrupt] a watcher changes only its own copies, which last while they are intact', () => {
+  type Samples = ReturnType<typeof builtInSamples>
+  const shared = frozen(builtInSamples()) as Samples
+  const copies = new OwnCopies()
+  const next = () => copies.of(frozen({ ...shared })) as Samples
+  const first = next()
+  for (const [name, value] of Object.entries(next())) expect(value).toBe(first[name as keyof Samples])
+  first.url.hash = 'other'
+  first.pattern.test('a')
+  first.error.at.clear()
+  new Uint8Array(first.buffer).fill(0)
+  expect(() => Object.assign(first.error.cause as Error, { message: '' })).toThrow(TypeError)
+  expect(comparable(shared)).toEqual(comparable(builtInSamples()))
+  expect(comparable(next())).toEqual(comparable(builtInSamples()))
 })

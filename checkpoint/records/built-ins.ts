@@ -203,9 +203,11 @@ const tagOf = (value: object): string => Object.prototype.toString.call(value).s
 /** Undefined for plain data, dates, typed arrays, and instances that cannot be stored. */
 export function builtInOf(value: object): BuiltIn | undefined {
   const prototype: object | null = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype || prototype === Date.prototype || prototype === null) return undefined
-  if (value instanceof Error || Error.isError?.(value)) return ERROR
+  if (prototype === Object.prototype || prototype === Array.prototype || prototype === null) return undefined
+  if (ArrayBuffer.isView(value)) return undefined
   const type: unknown = Object.hasOwn(prototype, 'constructor') && prototype.constructor
+  if (type === Date || type === Map || type === Set || type === Object) return undefined // Only to save time.
+  if (value instanceof Error || Error.isError?.(value)) return ERROR
   if (typeof type !== 'function') return undefined
   if (type === URL) return URL_KIND
   const kind = BY_NAME.get(tagOf(value))

@@ -3,21 +3,29 @@
 // - [watcher-cannot-corrupt] What a watcher does to a value reaches neither other watches nor later values. What can be
 //   frozen is frozen and shared. Of the rest it gets copies, which are used again only while they are intact.
 
+import { builtInOf, copyOfBuiltIn, copyOfData, ERROR } from './built-ins.ts'
 import { type Binary, shallowCopy } from './patches.ts'
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 /** Does not use `instanceof`, because fake timers replace the class `Date`. */
 const isDate = (value: object): value is Date => Object.prototype.toString.call(value) === '[object Date]'
-const isLeaf = (value: object): boolean => isDate(value) || ArrayBuffer.isView(value)
+/** An object that can change, and has no members. */
+function isLeaf(value: object): boolean {
+  const kind = builtInOf(value)
+  return kind === undefined ? isDate(value) || ArrayBuffer.isView(value) : !kind.isImmutable && kind !== ERROR
+}
+/** A search sets the `lastIndex` of a RegExp, so it would fail with a frozen one. */
+const canFreeze = (value: object): boolean => !ArrayBuffer.isView(value) && !(value instanceof RegExp)
 const isCollection = (value: object) => value instanceof Map || value instanceof Set
 
 function membersOf(value: object): readonly unknown[] {
   if (Array.isArray(value)) return value
   if (value instanceof Map) return [...value.keys(), ...value.values()]
+  if (value instanceof Error) return ERROR.toData(value).filter(isObject).flatMap(Object.values)
   return value instanceof Set ? [...value] : Object.values(value)
 }
 
-/** The objects that freezing does not protect (Maps, Sets, dates and binary data), and the containers around them. */
+/** The objects that freezing does not protect (Maps, Sets, dates, URLs, RegExps and binary data), and the containers around them. */
 const changeable = new WeakSet<object>()
 const isChangeable = (value: unknown): value is object => isObject(value) && changeable.has(value)
 
@@ -26,7 +34,7 @@ const isChangeable = (value: unknown): value is object => isObject(value) && cha
  */
 export function frozen(value: unknown): unknown {
   if (!isObject(value)) return value
-  if (ArrayBuffer.isView(value)) changeable.add(value)
+  if (!canFreeze(value)) changeable.add(value)
   else if (!Object.isFrozen(value)) {
     const members = membersOf(Object.freeze(value))
     for (const member of members) frozen(member)
@@ -52,10 +60,7 @@ export class OwnCopies {
     const known = this.#copies.get(shared)
     const copy = isLeaf(shared) ? ownLeaf(shared, known) : this.#ownContainer(shared, known)
     if (copy !== known)
-      this.#copies.set(
-        shared,
-        ArrayBuffer.isView(copy) ? Object.preventExtensions(copy) : Object.freeze(copy),
-      )
+      this.#copies.set(shared, canFreeze(copy) ? Object.freeze(copy) : Object.preventExtensions(copy))
     return copy
   }
 
@@ -68,6 +73,12 @@ export class OwnCopies {
     if (shared instanceof Set) return new Set(members)
     if (shared instanceof Map)
       return new Map(members.slice(shared.size).map((value, at) => [members[at], value]))
+    if (shared instanceof Error)
+      return copyOfBuiltIn(ERROR, shared, (part) =>
+        isObject(part)
+          ? Object.fromEntries(Object.entries(part).map(([key, each]) => [key, this.#own(each)]))
+          : part,
+      )
     const copy = shallowCopy(shared as Record<string, unknown>)
     for (const [at, key] of Object.keys(shared).entries()) copy[key] = members[at]
     return copy
@@ -76,6 +87,16 @@ export class OwnCopies {
 
 function ownLeaf(shared: object, known: object | undefined): object {
   if (isDate(shared)) return known && Object.is(Number(known), Number(shared)) ? known : new Date(shared)
+  if (shared instanceof ArrayBuffer) {
+    const had = known instanceof ArrayBuffer && !known.detached ? new Uint8Array(known) : undefined
+    return (ownLeaf(new Uint8Array(shared), had) as Uint8Array).buffer
+  }
+  if (!ArrayBuffer.isView(shared))
+    return known &&
+      String(known) === String(shared) &&
+      Reflect.get(known, 'lastIndex') === Reflect.get(shared, 'lastIndex')
+      ? known
+      : (copyOfData(shared) as object)
   const [items, had] = [shared as Binary, known as Binary | undefined]
   let isIntact = had?.length === items.length && !(had.buffer as ArrayBuffer).detached
   for (let at = 0; had && isIntact && at < items.length; at++) isIntact = Object.is(items[at], had[at])

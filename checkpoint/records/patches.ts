@@ -69,6 +69,8 @@ export function patched(value: unknown, patch: Patch, owned?: Owned): unknown {
   if (typeof value === 'string' && patch[0] === PIECES) return patchedText(value, patch[1])
   if (isBinary(value) && patch[0] === PIECES) return patchedBinary(value, patch[1], owned)
   if (typeof value !== 'object' || value === null) throw misfit()
+  if (value instanceof ArrayBuffer && patch[0] === PIECES)
+    return patchedBinary(new Uint8Array(value), patch[1], new WeakSet()).buffer
   const isCollection = value instanceof Map || value instanceof Set
   if (isCollection && patch[0] === ENTRIES) return patchedEntries(value, patch[1], owned)
   const fits = Array.isArray(value)

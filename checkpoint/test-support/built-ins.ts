@@ -35,7 +35,8 @@ export function comparable(value: unknown): unknown {
     const { name, message, cause, errors } = value as AggregateError
     return [value.constructor.name, name, message, comparable([cause, errors, { ...value }])]
   }
-  if (value instanceof ArrayBuffer || ArrayBuffer.isView(value)) return inspect(value)
+  if (value instanceof ArrayBuffer) return [tag, Buffer.from(value).toString('base64')]
+  if (ArrayBuffer.isView(value)) return inspect(value)
   const members = value instanceof Map || value instanceof Set ? [...value.entries()] : Object.entries(value)
   return [tag, members.map((pair) => pair.map(comparable))]
 }

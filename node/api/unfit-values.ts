@@ -4,6 +4,7 @@ import {
   ReferenceWithOptions,
   RepetitiveValue,
   TooDeepValue,
+  TooNewValue,
   type UnserialisableValue,
 } from '../../checkpoint/records/checked.ts'
 import { MeshError } from './errors.ts'
@@ -32,6 +33,7 @@ export function unfitValue(error: UnserialisableValue, before: string, after: st
 }
 
 function adviceFor(error: UnserialisableValue): string | undefined {
+  if (error instanceof TooNewValue) return '. Run that command once all peers have this release'
   if (error instanceof RepetitiveValue)
     return '. Keep each object in one place, and name it by an ID elsewhere'
   if (error instanceof ReferenceWithOptions)

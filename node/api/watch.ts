@@ -2,7 +2,7 @@
 
 /** What a watch knows at one moment. */
 export interface WatchState<T> {
-  /** Undefined until `hasValue`. It is frozen. A Map, Set, Date or typed array cannot be, so each watch has its own copies. */
+  /** Undefined until `hasValue`. It is frozen. A Map, Set, Date, URL, RegExp or binary data cannot be, so each watch has its own copies. */
   readonly value: T | undefined
   readonly hasValue: boolean
   /** See {@link Watch.live}. */

@@ -7,6 +7,7 @@ import { resolve } from 'node:path'
 import { rethrowUnless } from '../../checkpoint/expected-errors.ts'
 import { checkUser, decodeUser, UnserialisableValue } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
+import { forgetMesh, noteMesh, writingFor } from '../../checkpoint/records/writing-mesh.ts'
 import { machineOf, type PeerId, parseActorKey } from '../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../api/actor.ts'
 import { BEFORE_LEAVE, type Drainable, type LeaveScope } from '../api/before-leave.ts'
@@ -126,7 +127,9 @@ class ProcessNode {
   /** Each gives a peer the gateway's handler for one kind of request. */
   readonly #routed = new Map<unknown, (peer: RealNode) => void>()
   /** What has to end with the node. */
-  readonly #stops: (() => void)[] = []
+  readonly #stops: (() => void)[] = [() => forgetMesh(this.#known)]
+  /** The mesh as the last peer knew it, for values that are encoded while the next peer starts. */
+  readonly #known: { registry: { readonly version: number } | undefined } = { registry: undefined }
   #tenancy: Tenancy
   /** That which has started last. It answers `status()` and the like while an edited app starts. */
   #shown: Tenancy
@@ -198,6 +201,7 @@ class ProcessNode {
     this.#tenancy = new Tenancy(options, this.#forTenancy)
     this.#shown = this.#tenancy
     const kv = new KeyValue({
+      mesh: this.#known,
       call: (shard, ...call) => this.#call(this.#target(KV_TYPE, shard), ...call),
       watch: (shard, ...watch) => this.#watch(this.#target(KV_TYPE, shard), ...watch),
       makeRef: ({ type, name, init }) => this.#refTo({ ...this.#target(type, name), init, isOfNode: true }),
@@ -318,6 +322,14 @@ class ProcessNode {
 
   #assembled(peer: RealNode): () => void {
     this.#peers.add(peer)
+    const follow = (): void => {
+      const version = peer[MESH].registry?.version
+      if (version === undefined || !this.#peers.has(peer) || this.#current.isClosed) return
+      this.#known.registry = { version }
+      noteMesh(this.#known)
+    }
+    peer[MESH].onRegistry(follow)
+    follow()
     for (const register of this.#routed.values()) register(peer)
     for (const listener of this.#listeners) this.#listenAt(peer, listener)
     return () => {
@@ -375,7 +387,7 @@ class ProcessNode {
 
   #target(type: Type, name: string, init: readonly unknown[] = []): Target {
     const info = this.#tenancy.types.find(type)
-    return makeTarget(info?.name ?? String(type), name, info, init)
+    return writingFor(this.#known, () => makeTarget(info?.name ?? String(type), name, info, init))
   }
 
   #appTarget(type: Type, name: string, init?: readonly unknown[]): Target {
@@ -404,9 +416,13 @@ class ProcessNode {
     )
   }
 
+  #encoded(target: Target, method: string, values: readonly unknown[]): Uint8Array {
+    return writingFor(this.#known, () => encodedWithin(target, method, values, defaultLimits.maxBytes))
+  }
+
   /** The arguments are encoded now, because the app may change them while the call waits. */
   async #callLater(target: Target, method: string, values: readonly unknown[], options: CallOptions) {
-    const args = encodedWithin(target, method, values, defaultLimits.maxBytes)
+    const args = this.#encoded(target, method, values)
     const call = ({ runtime }: RealNode) =>
       runtime.client.callBytes(runtime.targetOf(target), method, args, options)
     return decodeUser(await this.#current.wait(call, options), this.#makeRef)
@@ -420,7 +436,7 @@ class ProcessNode {
   ): Promise<void> {
     const peer = this.#peer()
     if (peer !== undefined) return peer.runtime.invokeOn(target).send(method, values, options)
-    const args = encodedWithin(target, method, values, defaultLimits.maxBytes)
+    const args = this.#encoded(target, method, values)
     await this.#current.wait(({ runtime }) =>
       runtime.client.send(runtime.targetOf(target), method, args, options),
     )
@@ -430,8 +446,7 @@ class ProcessNode {
     const peer = this.#peer()
     if (peer && currentScope()) return peer.runtime.invokeOn(target).watch(method, values, options)
     const args =
-      peer?.runtime.watches.queryOf(target, method, values).args ??
-      encodedWithin(target, method, values, defaultLimits.maxBytes)
+      peer?.runtime.watches.queryOf(target, method, values).args ?? this.#encoded(target, method, values)
     return this.#reader(target.key, method, options, (relay) => (runtime, listener) => {
       const own = runtime.targetOf(target)
       const query = {
@@ -594,7 +609,7 @@ class ProcessNode {
     const hasOptions = (signal ?? onProgress) !== undefined
     if (hasOptions) args.pop()
     try {
-      checkUser(args, 'arguments')
+      writingFor(this.#known, () => checkUser(args, 'arguments'))
     } catch (cause) {
       rethrowUnless(cause, UnserialisableValue)
       throw new MeshError('BAD_INPUT', `${name}: ${cause.message}. Give plain data`, { cause })

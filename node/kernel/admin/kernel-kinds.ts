@@ -1,6 +1,7 @@
 // The kinds that the kernel stores beside the states (../type/stored-kind.ts).
 
 import { isMap, isSet } from '../../../checkpoint/realms.ts'
+import { builtInOf, ERROR } from '../../../checkpoint/records/built-ins.ts'
 import { REFERENT, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
 import { nextMethodOf } from '../../../checkpoint/records/task-queue.ts'
 import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
@@ -40,7 +41,8 @@ function* creatorsIn(state: object): Iterable<Referent> {
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue
     if (value instanceof Reference) {
       if (hasArguments(value[REFERENT].init)) yield value[REFERENT]
-    } else for (const part of isMap(value) || isSet(value) ? value : Object.values(value)) pending.push(part)
+    } else if (builtInOf(value) === ERROR) pending.push(ERROR.toData(value))
+    else for (const part of isMap(value) || isSet(value) ? value : Object.values(value)) pending.push(part)
   }
 }
 

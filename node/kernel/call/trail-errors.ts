@@ -1,7 +1,7 @@
 // What a trail (trail.ts) tells the app when a run cannot be repeated or retried.
 
 import { inspect, isDeepStrictEqual } from 'node:util'
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import type { TrailLine } from '../../../checkpoint/records/trails.ts'
 import { MeshError } from '../../api/errors.ts'
@@ -126,7 +126,7 @@ function shown(title: string, args: Uint8Array, other: Uint8Array | undefined): 
   const others = other && argumentsIn(other)
   if (own === undefined || others === undefined) return `${title}(${own?.length === 0 ? '' : '…'})`
   const each = own.map((value, n) =>
-    isDeepStrictEqual(value, others[n])
+    isDeepStrictEqual(encode(value), encode(others[n])) // To Node's comparison, all Temporal values of a class are equal.
       ? '…'
       : inspect(value, { depth: 1, breakLength: Infinity, maxStringLength: 40 }),
   )

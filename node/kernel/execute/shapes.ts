@@ -10,6 +10,7 @@
 
 import { hash } from 'node:crypto'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { type WritingMesh, writingFor } from '../../../checkpoint/records/writing-mesh.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorClass } from '../../api/actor.ts'
@@ -30,6 +31,7 @@ import {
 export type ConstructInitialState = (info: TypeInfo, origin: CodeOrigin, args: Uint8Array) => Promise<object>
 
 interface ShapesInit {
+  readonly mesh?: WritingMesh
   readonly makeRef: MakeRef
   readonly construct: ConstructInitialState
   /** The number of lost hosts for which the actor's start is blamed. */
@@ -118,7 +120,7 @@ export class Shapes {
       return initial
     }
     const convert = () => inPresentShape(info, stored, this.#init.makeRef, construct)
-    const next = await runAppCode(this.#attributed(origin), convert)
+    const next = await writingFor(this.#init.mesh, () => runAppCode(this.#attributed(origin), convert))
     const [had, has] = [new Set(stored.fields), new Set(next.fields)]
     const isOther =
       next.version !== stored.version ||
@@ -137,14 +139,14 @@ export class Shapes {
   downgraded(info: TypeInfo, actor: ActorKey, stored: StateAndInit, to: number): StateAndInit {
     this.#refuseQuarantined(actor)
     return runAppCode(this.#attributed(startOf(actor)), () =>
-      inOlderVersion(info, stored, to, this.#init.makeRef),
+      writingFor(this.#init.mesh, () => inOlderVersion(info, stored, to, this.#init.makeRef)),
     )
   }
 
   /** For code that only reads a stored state, such as an index function. `read` has to give its argument to `runAppCode`. */
   reading<Result>(actor: ActorKey, read: (attribution: Attribution) => Result): Result | UnfitState {
     if (this.#init.lostWithStart(actor) >= RELAPSED_LOST) return new UnfitState(QUARANTINED) // [stored-state-is-a-start]
-    return read(this.#attributed(startOf(actor)))
+    return writingFor(this.#init.mesh, () => read(this.#attributed(startOf(actor))))
   }
 
   /** A quarantined actor's code may crash this peer, so only its owner tries that code [stored-state-is-a-start]. */

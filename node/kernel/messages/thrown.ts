@@ -2,9 +2,12 @@
 // a proxy, a toString. Nothing here throws, and the size of the result is limited, so the caller always gets an answer.
 
 import { isError as isAnyError } from '../../../checkpoint/realms.ts'
+import { builtInOf } from '../../../checkpoint/records/built-ins.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
+import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { optionNamesOf, Reference } from '../../../checkpoint/records/reference.ts'
+import { mayWriteBuiltIns } from '../../../checkpoint/records/writing-mesh.ts'
 
 /** The limit for a message or a stack, in characters. */
 const MAX_TEXT = 64 * 1024
@@ -102,7 +105,7 @@ export class PlainCopies {
     if (value instanceof Set) return new Set(this.#some(value).map(inner))
     if (value instanceof Map)
       return new Map(this.#some(value).map(([key, item]) => [inner(key), inner(item)]))
-    if (!isError(value) && !isPlain(value)) return this.#instead(value)
+    if (!isError(value) && !isPlain(value)) return this.#instance(value)
     const keys = this.#some([...(isError(value) ? ERROR_KEYS : []), ...Object.keys(value)])
     return Object.fromEntries(
       keys.filter((key) => key !== '__proto__').map((key) => [key, this.#member(value, key, depth + 1)]),
@@ -111,6 +114,11 @@ export class PlainCopies {
 
   #member(of: object, key: string, depth: number): unknown {
     return attempt(() => this.#copy((of as Readonly<Record<string, unknown>>)[key], depth), UNREADABLE)
+  }
+
+  #instance(value: object): unknown {
+    if (builtInOf(value) === undefined || !mayWriteBuiltIns()) return this.#instead(value)
+    return this.#take(weigh(value, MAX_SIZE)) ? value : '[left out]'
   }
 
   #instead(value: unknown): string {

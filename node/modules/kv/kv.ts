@@ -1,6 +1,7 @@
 // The app's side of the key-value store: chooses the shard of a key, and encodes and decodes values.
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { writingFor } from '../../../checkpoint/records/writing-mesh.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { hasCode, MeshError } from '../../api/errors.ts'
 import type {
@@ -38,7 +39,7 @@ export class KeyValue implements KeyValueStore {
 
   async put(key: string, value: unknown, options: CallOptions = {}): Promise<number> {
     checkKey(key)
-    const args = [key, encodeValue(key, value)]
+    const args = [key, this.#encoded(key, value)]
     return versionOf(key, (await this.#parts.call(shardOf(key), 'put', args, options)) as ShardPut)
   }
 
@@ -50,7 +51,7 @@ export class KeyValue implements KeyValueStore {
   ): Promise<KvSwap<Value>> {
     checkKey(key)
     checkVersion(expectedVersion, 'expectedVersion')
-    const args = [key, encodeValue(key, value), expectedVersion ?? null]
+    const args = [key, this.#encoded(key, value), expectedVersion ?? null]
     const done = (await this.#parts.call(shardOf(key), 'put', args, options)) as ShardPut
     if (!('current' in done)) return { ok: true, version: versionOf(key, done) }
     return { ok: false, current: this.#entryOf(key, done.current) as KvEntry<Value> | undefined }
@@ -110,6 +111,10 @@ export class KeyValue implements KeyValueStore {
       if (!hasCode(error, 'CALL_EXPIRED') || leftMs <= 0) throw error
       return call(shard, method, args, { ...options, timeoutMs: leftMs })
     }
+  }
+
+  #encoded(key: string, value: unknown): string {
+    return writingFor(this.#parts.mesh, () => encodeValue(key, value))
   }
 
   #entryOf(key: string, entry: KvShardEntry | undefined): KvEntry | undefined {

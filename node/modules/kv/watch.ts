@@ -7,6 +7,7 @@
 
 import { setMaxListeners } from 'node:events'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { WritingMesh } from '../../../checkpoint/records/writing-mesh.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CodedError, MeshError } from '../../api/errors.ts'
 import type { KvChange, KvEntry, KvWatchOptions } from '../../api/kv.ts'
@@ -175,6 +176,8 @@ class KvWatch {
 }
 
 export interface KeyValueParts {
+  /** Left out where only methods use the store, which know their mesh. */
+  readonly mesh?: WritingMesh
   /** Calls a shard by its name. */
   readonly call: (
     shard: string,

@@ -1,6 +1,7 @@
 // One run of a watched method. It is a read without a caller: it is no `PendingCall`, and does not count as a use of the actor.
 
 import { encode } from '../../../checkpoint/records/codec.ts'
+import { writingFor } from '../../../checkpoint/records/writing-mesh.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import { hash53 } from '../../../mesh/placement/hash.ts'
 import { methodRan } from '../../api/channels.ts'
@@ -231,7 +232,7 @@ const notLive = (actor: string, method: string): Error =>
   )
 
 function errorOfTaking(
-  { info }: WatchedParts,
+  { info, services }: WatchedParts,
   feed: Feed,
   done: MethodSuccess,
   origin: ResultOrigin,
@@ -239,7 +240,7 @@ function errorOfTaking(
   asOf: AsOfCut,
 ): ErrorFrame | undefined {
   try {
-    feed.take(done, origin, base.copy, asOf)
+    writingFor(services.mesh, () => feed.take(done, origin, base.copy, asOf))
     return undefined
   } catch (error) {
     return toFrame(explain(info, feed.method, error))

@@ -23,8 +23,10 @@ export class FrozenCopies {
   readonly #binaries = new Map<ArrayBufferView, Uint8Array>()
 
   add<Value>(value: Value): Value {
-    for (const copy of freeze([value]))
-      if (types.isTypedArray(copy)) this.#binaries.set(copy, bytesOf(copy).slice())
+    for (const copy of freeze([value])) {
+      const binary = types.isArrayBuffer(copy) ? new Uint8Array(copy) : copy
+      if (types.isTypedArray(binary)) this.#binaries.set(binary, bytesOf(binary).slice())
+    }
     return value
   }
 

@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
 import { Reference } from '../../../checkpoint/records/reference.ts'
+import { temporal } from '../../../checkpoint/temporal.ts'
 
 export interface Pin {
   /** The line as it is in the file. */
@@ -22,6 +23,7 @@ const LOG = 'ab'.repeat(32)
 /** What a line can use besides JavaScript's own names. */
 const NAMES = {
   LOG,
+  Temporal: temporal(),
   hex: (digits: string): Buffer => Buffer.from(digits, 'hex'),
   ref: (type: string, name: string, init = new Uint8Array()): Reference =>
     new Reference({ type, name, init }),

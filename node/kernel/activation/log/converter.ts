@@ -17,6 +17,7 @@ import type { ActorLog } from '../../../../checkpoint/records/actor-log.ts'
 import { encode, NO_PATCH } from '../../../../checkpoint/records/codec.ts'
 import { isEnding } from '../../../../checkpoint/records/records.ts'
 import type { TaskQueueChange } from '../../../../checkpoint/records/task-queue.ts'
+import { writingFor } from '../../../../checkpoint/records/writing-mesh.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import { versionAt } from '../../../../mesh/capabilities.ts'
 import { downgradeTarget } from '../../../../mesh/registry/migrations.ts'
@@ -301,7 +302,7 @@ export class Converter {
   #asStart<Result>(work: () => Result): Result {
     const { entry } = this.#log
     const strayed = (error: unknown) => this.#services.strayed(entry, error)
-    return runAppCode({ strayed, origin: startOf(entry.key) }, work)
+    return writingFor(this.#services.mesh, () => runAppCode({ strayed, origin: startOf(entry.key) }, work))
   }
 
   #fit(conversion: Conversion): Conversion {
