@@ -81,6 +81,17 @@ test.each([LikedPost, IsolatedPost, MigratedPost, OwnPost].map((type) => [type.n
   },
 )
 
+test('[new-name-is-confirmed] the constructor of a worker runs twice for a field that replaces another', async () => {
+  class Daily extends Post {
+    override state: Record<string, unknown> = { title: '', limits: { daily: 5 } }
+  }
+  class Monthly extends IsolatedPost {
+    override state: Record<string, unknown> = { title: '', limits: { monthly: 100 } }
+  }
+  const { at, from } = await released(Monthly, Daily)
+  expect(await at.call(from, 'a', 'all')).toEqual({ title: 'old', limits: { daily: 5, monthly: 100 } })
+})
+
 test('[keep-unknown-fields] a worker keeps them, too, and a restore replaces them', async () => {
   const { at, from, runtime } = await released(IsolatedOlderPost, LikedPost)
   await at.call(from, 'a', 'set', 'likes', 3)

@@ -176,6 +176,30 @@ test('a table that begins with a new key each time gets no more of them', async 
   expect(await after([Lists, { lists: {} }], [Lists], [Lists])).toStrictEqual({ lists: {} })
 })
 
+test.each<[string, () => object]>([
+  ['the clock', () => ({ [Date.now()]: 'made' })],
+  ['chance, beside a fixed one', () => ({ inbox: 'made', [crypto.randomUUID()]: 'made' })],
+])('[new-name-is-confirmed] a key that comes from %s is not added again', async (_what, lists) => {
+  const Lists = plain(() => ({ lists: lists() }))
+  expect(await after([Lists, { lists: {} }], [Lists], [Lists])).toStrictEqual({ lists: {} })
+})
+
+test('[new-name-is-confirmed] a field that replaces the only one of an inner object arrives, also in a rollback', async () => {
+  const limiting = (limits: object) => plain(() => ({ limits: { ...limits } }))
+  const First = limiting({ perDay: 5 })
+  const Second = limiting({ daily: 6 })
+  const Third = limiting({ daily: 7, monthly: 100 })
+  expect(await after([First, { limits: { perDay: 1 } }], [Second], [First], [Third])).toStrictEqual({
+    limits: { perDay: 1, daily: 6, monthly: 100 },
+  })
+})
+
+test('[new-name-is-confirmed] a new field arrives beside a key that comes by chance', async () => {
+  const listing = (more: object) => plain(() => ({ lists: { [crypto.randomUUID()]: 0, ...more } }))
+  const Newer = listing({ trash: 0 })
+  expect(await after([listing({}), { lists: {} }], [Newer], [Newer])).toStrictEqual({ lists: { trash: 0 } })
+})
+
 test.each<[string, (start: number) => object]>([
   ['a new key each time', (start) => ({ [`at${start}`]: {} })],
   ['a fixed key and a new one', (start) => ({ inbox: {}, [`at${start}`]: {} })],

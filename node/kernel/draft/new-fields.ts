@@ -6,6 +6,10 @@
 //
 // The keys of a table are data, even if a constructor has made them, as in `lists: { [randomUUID()]: inbox }`. They are not
 // kept. An inner object is a table if it begins empty, or if its initial value has both lost and gained names.
+//
+// - [new-name-is-confirmed] If an inner object has both lost and gained names, either a release has replaced a field, or the
+//   constructor makes names by chance or from the clock. So the constructor runs once more, and only a name that both runs
+//   have made is added.
 
 import { isDeepStrictEqual } from 'node:util'
 import { isPlain, KEYS, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
@@ -59,49 +63,63 @@ export function fieldsOf(value: unknown, parent = '', found: string[] = []): rea
 export const fieldsAfter = ({ state, fields }: StoredState, converted: object): readonly string[] =>
   fields.filter((path) => has(converted, path) || (!has(state, path) && has(converted, parentOf(path))))
 
+const isSameList = (paths: readonly string[], fields: readonly string[]): boolean =>
+  paths.length === fields.length && paths.every((path, n) => path === fields[n])
+
+/** The new paths whose inner object has also lost a name since the state got its `fields` [new-name-is-confirmed]. */
+function doubtfulAmong(paths: readonly string[], fields: readonly string[]): readonly string[] {
+  if (isSameList(paths, fields)) return []
+  const declared = new Set(paths)
+  const known = new Set(fields.map(pathIn))
+  const shrunk = new Set(fields.filter((entry) => !isMarked(entry) && !declared.has(entry)).map(parentOf))
+  return paths.filter((path) => !known.has(path) && parentOf(path) !== '' && shrunk.has(parentOf(path)))
+}
+
+/** Whether {@link withNewFields} needs the result of a second run of the constructor. */
+export const needsSecondRun = ({ fields }: StoredState, initial: object): boolean =>
+  doubtfulAmong(fieldsOf(initial), fields).length > 0
+
 /**
  * Gives the state the initial values of the fields that are new to it, and marks those that `initial` lacks. Returns
- * `stored` itself if nothing changes.
+ * `stored` itself if nothing changes. `again` is the result of a second run of the constructor; see {@link needsSecondRun}.
  */
-export function withNewFields(stored: StoredState, initial: object): StoredState {
+export function withNewFields(stored: StoredState, initial: object, again?: object): StoredState {
   const { state, version, fields } = stored // An `ActorLog` has these as getters, which a spread would leave out.
   const paths = fieldsOf(initial)
-  if (paths.length === fields.length && paths.every((path, n) => path === fields[n])) return stored // As at nearly each start.
+  if (isSameList(paths, fields)) return stored // As at nearly each start.
   const known = new Map(fields.map((entry) => [pathIn(entry), entry]))
   const declared = new Set(paths)
   const added = [...declared].filter((path) => !known.has(path))
   if (added.length === 0 && fields.every((entry) => declared.has(entry))) return stored
 
   const isOutermost = (path: string): boolean => parentOf(path) === '' || declared.has(parentOf(path))
-  const lost = fields.filter((entry) => !isMarked(entry) && !declared.has(entry) && isOutermost(entry))
   const steady = new Set([...declared].filter((path) => known.has(path)).map(parentOf))
   const grown = new Set(added.map(parentOf))
   const isTable = (path: string): boolean => path !== '' && (grown.has(path) || !steady.has(path))
-  // A table whose initial keys have all changed is `closed`: it gets no new ones. Its first keys stay listed to show that.
-  const closed = new Set(
-    lost.map(parentOf).filter((path) => path !== '' && grown.has(path) && !steady.has(path)),
-  )
-  const isInClosed = (path: string): boolean =>
-    path !== '' && (closed.has(parentOf(path)) || isInClosed(parentOf(path)))
+  const byChance = new Set(doubtfulAmong(paths, fields).filter((path) => !has(again, path)))
+  const isByChance = (path: string): boolean =>
+    path !== '' && (byChance.has(path) || isByChance(parentOf(path)))
+  // An object with such names keeps its lost ones listed, so that its names are doubtful at the next start, too.
+  const changing = new Set(byChance.values().map(parentOf))
 
   const [next, forgotten] = [[] as string[], new Set<string>()]
   for (const [path, entry] of known) {
     const parent = parentOf(path)
     if (declared.has(path)) next.push(path)
     else if (forgotten.has(parent)) forgotten.add(path)
-    else if (isInClosed(path) || !isOutermost(path) || entry.startsWith(UNKNOWN)) next.push(entry)
+    else if (changing.has(parent) || !isOutermost(path) || entry.startsWith(UNKNOWN)) next.push(entry)
     else if (!has(state, path) && (isMarked(entry) || hasFields(valueAt(state, parent))))
       next.push(DELETED + path)
     else if (isTable(parent)) forgotten.add(path)
     else next.push(UNKNOWN + path)
   }
-  for (const path of added) if (!isInClosed(path)) next.push(path)
+  for (const path of added) if (!isByChance(path)) next.push(path)
 
   const filled = (value: unknown, first: unknown, parent: string): unknown => {
-    if (!hasFields(value) || !hasFields(first) || closed.has(parent)) return value
+    if (!hasFields(value) || !hasFields(first)) return value
     const changes = Object.entries(first).flatMap(([name, inner]) => {
       const path = pathOf(parent, name)
-      const isDue = !known.has(path) || known.get(path) === UNKNOWN + path
+      const isDue = known.has(path) ? known.get(path) === UNKNOWN + path : !byChance.has(path)
       if (!Object.hasOwn(value, name)) return isDue ? [[name, inner]] : []
       return known.has(path) ? [[name, filled(value[name], inner, path)]] : []
     })

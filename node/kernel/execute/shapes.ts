@@ -15,6 +15,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { MOST_LOST, RELAPSED_LOST } from '../../../mesh/registry/poison-checks.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { type Attribution, type CodeOrigin, outside } from '../../api/running-call.ts'
+import type { Clock } from '../../ports/ports.ts'
 import { runAppCode, startOf } from '../call/app-code.ts'
 import { fieldsOf } from '../draft/new-fields.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -33,6 +34,7 @@ export type ConstructInitialState = (info: TypeInfo, origin: CodeOrigin, args: U
 interface ShapesInit {
   readonly mesh?: WritingMesh
   readonly makeRef: MakeRef
+  readonly clock: Clock
   readonly construct: ConstructInitialState
   /** The number of lost hosts for which the actor's start is blamed. */
   readonly lostWithStart: (actor: ActorKey) => number
@@ -119,7 +121,7 @@ export class Shapes {
       declared = this.learn(info, initial)
       return initial
     }
-    const convert = () => inPresentShape(info, stored, this.#init.makeRef, construct)
+    const convert = () => inPresentShape(info, stored, this.#init.makeRef, this.#init.clock, construct)
     const next = await writingFor(this.#init.mesh, () => runAppCode(this.#attributed(origin), convert))
     const [had, has] = [new Set(stored.fields), new Set(next.fields)]
     const isOther =

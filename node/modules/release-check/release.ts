@@ -181,11 +181,12 @@ export class Release {
   /** Resolves with the state that the actor would have, or with why it would not start. */
   async #start(info: TypeInfo, actor: ActorKey, stored: ReplayedActor): Promise<object | string> {
     const data = { meshId: '', key: actor, peer: '', boot: '', restarts: 0, restored: true, epoch: 0 }
-    const context = new Context(data, this.#reachable)
     const limits = { maxBytes: Number.POSITIVE_INFINITY, makeRef: this.makeRef, clock: realClock }
     let executor: LocalExecutor | undefined
     try {
-      const { state, fields } = await inPresentShape(info, stored, this.makeRef, async (init) => {
+      const { state, fields } = await inPresentShape(info, stored, this.makeRef, realClock, async (init) => {
+        executor?.end()
+        const context = new Context(data, this.#reachable)
         executor = new LocalExecutor({ info, context, init, limits, strayed: () => {} })
         return decodeInitial(executor.initial, this.makeRef)
       })

@@ -63,7 +63,7 @@ export async function* runningRows(
   wanted: readonly string[],
   signal: AbortSignal,
 ): AsyncGenerator<RunningRows> {
-  const { mesh, types, makeRef, pause, hosting, checkOpen } = parts
+  const { mesh, types, makeRef, clock, pause, hosting, checkOpen } = parts
   await mesh.catchUp()
   for (const type of wanted.filter((each) => types.find(each) === undefined)) {
     const host = mesh.registry!.peers.values().find((peer) => capabilityAt(peer, type)?.indexes)
@@ -92,7 +92,7 @@ export async function* runningRows(
   ): Promise<object | undefined> => {
     if (converted.has(info.name)) return stored.state
     const construct = (init: Uint8Array) => hosting().initialState(info, startOf(actor), init)
-    const convert = () => inPresentShape(info, stored, makeRef, construct)
+    const convert = () => inPresentShape(info, stored, makeRef, clock, construct)
     return (await runAppCode({}, convert).catch(() => {}))?.state
   }
   const spend = (records: number, bytes: number): unknown => {

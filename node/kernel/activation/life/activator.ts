@@ -320,10 +320,12 @@ export class Activator {
     const restored = living !== undefined && !(living.absence === 'provisional' && needsSetUp)
     const restarts = entry.restarts + (living?.taskQueue.health.kills ?? 0)
     const handlers = this.#handlers(entry)
-    const context = services.context({ ...entry, restarts }, restored)
     let executor: Executor | undefined
     const opened = (): Executor => must(executor, 'the executor of a start')
     const open = async (init: Uint8Array): Promise<object> => {
+      signal.throwIfAborted()
+      executor?.end() // The object of a first run, whose worker the second may need [new-name-is-confirmed].
+      const context = services.context({ ...entry, restarts }, restored)
       executor =
         this.#inherited ??
         (await services.openExecutor({ info, context, init, claimant, signal, ...handlers }))

@@ -29,7 +29,7 @@ import { billedTime } from '../../../ports/timing.ts'
 import { tracing } from '../../../ports/tracing.ts'
 import { mark } from '../../../scheduling/blocked-loop.ts'
 import { NO_ARGUMENTS } from '../../call/target.ts'
-import { withNewFields } from '../../draft/new-fields.ts'
+import { needsSecondRun, withNewFields } from '../../draft/new-fields.ts'
 import type { Executor, MethodOutcome, StateVersion } from '../../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../../messages/frames.ts'
 import type { PassiveActor } from '../../storage/read/passive.ts'
@@ -196,7 +196,7 @@ export class SleepingReader {
     const own = { state: decodeUser(stored.state, makeRef) as object, version, fields }
     const initial = decodeInitial(executor.initial, makeRef)
     if (shapes.digestOf(info) === undefined) shapes.learn(info, initial)
-    if (withNewFields(own, initial) !== own) return this.#wake() // [converted-once]
+    if (needsSecondRun(own, initial) || withNewFields(own, initial) !== own) return this.#wake() // [converted-once]
     this.#state = { copy: new StateCopies(own.state).newest, bytes: stored.state.length, fields }
     await executor.begin(this.#state, false)
     if (this.#isGone) return

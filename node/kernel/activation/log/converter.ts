@@ -25,7 +25,7 @@ import { MOST_LOST } from '../../../../mesh/registry/poison-checks.ts'
 import { hasCode } from '../../../api/errors.ts'
 import { registryOf } from '../../../driver/mesh-handle.ts'
 import { runAppCode, startOf } from '../../call/app-code.ts'
-import { additions, type FieldValues } from '../../draft/new-fields.ts'
+import { additions, type FieldValues, needsSecondRun } from '../../draft/new-fields.ts'
 import {
   completed,
   inCurrentVersion,
@@ -33,6 +33,7 @@ import {
   SKIPPED,
   type StateAndInit,
   SuspectedState,
+  secondRun,
   UnfitState,
 } from '../../execute/migration.ts'
 import { quarantinedState } from '../../execute/shapes.ts'
@@ -54,7 +55,7 @@ import type { ActivationLog, ActivationParts } from './activation-log.ts'
 /** An object means that the state cannot be converted. `isSuspected`: see {@link SuspectedState}. */
 export type Conversion = 'unchanged' | 'converted' | { readonly why: string; readonly isSuspected: boolean }
 
-/** Makes the object of a start with these encoded arguments, and resolves with its initial state. */
+/** Makes the object of a start with these encoded arguments, and resolves with its initial state. It replaces any earlier one. */
 type ConstructObject = (init: Uint8Array | undefined) => Promise<object>
 
 type ObjectStage = 'none' | 'starting' | 'live'
@@ -96,7 +97,7 @@ export class Converter {
   }
 
   async #convertForStart(log: ActorLog, construct: ConstructObject, signal: AbortSignal): Promise<ActorLog> {
-    const [info, { mesh, reports, makeRef }, { entry }] = [this.#info, this.#services, this.#log]
+    const [info, { mesh, reports, makeRef, clock }, { entry }] = [this.#info, this.#services, this.#log]
     const { peers, shards } = registryOf(mesh)
     // Ask for a newer owner only if a peer has that class. Otherwise one state would orphan its shard, or undo a downgrade.
     if (
@@ -110,7 +111,10 @@ export class Converter {
       log.version === info.version ? work() : this.#asStart(work)
     const migrated = run(() => inCurrentVersion(info, log, makeRef))
     const initial = await construct(migrated.init)
-    const next = run(() => completed(info, log, migrated, initial))
+    const again = needsSecondRun(migrated, initial)
+      ? await secondRun(clock, () => construct(migrated.init))
+      : undefined
+    const next = run(() => completed(info, log, migrated, initial, again))
     // The registry learns the version first. Otherwise the shard could get an owner that cannot read its newest record
     // [owner-can-read-state].
     await reports.announce(entry, info.version, signal)
