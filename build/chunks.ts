@@ -36,6 +36,9 @@ const TINY = [
   'node/ports/console.ts',
 ]
 
+/** Like `TINY`, but browsers load these too. */
+const SHARED = ['node/api/durations.ts', 'node/api/shortened.ts']
+
 const entryName = (source: string): string => source.replace(/\.ts$/, '')
 const FOR_BROWSERS = [ENTRIES.client, ENTRIES.react].map(entryName)
 
@@ -58,7 +61,10 @@ export async function writeChunks(root: string, dist: string): Promise<void> {
       ...AS_WRITTEN,
       dir: dist,
       codeSplitting: {
-        groups: [{ name: 'tiny', test: (id) => TINY.some((path) => id === join(root, path)) }],
+        groups: [
+          { name: 'tiny', test: (id) => TINY.some((path) => id === join(root, path)) },
+          { name: 'shared', test: (id) => SHARED.some((path) => id === join(root, path)) },
+        ],
       },
       // With the hash, a lazy import after an update of the package fails, instead of mixing the code of two releases.
       chunkFileNames: `${CHUNKS}/[name]-[hash].js`,

@@ -53,6 +53,7 @@ export type {
 } from './api/connections.ts'
 export { currentCall, outside } from './api/current-call.ts'
 export { defineMesh, type Job, type MeshDefinition } from './api/definition.ts'
+export type { Duration, Time } from './api/durations.ts'
 export { ActorError, type ErrorCode, MeshError, PublicError } from './api/errors.ts'
 export {
   type Change,

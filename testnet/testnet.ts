@@ -15,6 +15,8 @@ import { basename, join } from 'node:path'
 import type { ActorClass, ActorRef, AnyActor } from '../node/api/actor.ts'
 import type { DeleteOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
+import type { Duration } from '../node/api/durations.ts'
+import { millisecondsOf } from '../node/api/option-names.ts'
 import { refuseOtherRuntimes } from '../node/api/runtimes.ts'
 import { entryUrl } from '../node/entries.ts'
 import { NOT_METHODS } from '../node/kernel/call/ref.ts'
@@ -236,6 +238,7 @@ export class Testnet {
         ...(crowded && { settings: crowded.settings }),
         ...(this.#links === undefined && { listen: [await this.#addressOf(number)] }),
         ...own,
+        ...(own.settings && { settings: inMilliseconds(own.settings) }),
         ...this.#links?.options(number),
         // A peer with a disk needs neither, because it knows its mesh.
         ...(fresh &&
@@ -282,8 +285,8 @@ export class Testnet {
     for (const { process } of processes) fillDisk(process.pid!, dir, spareBytes)
   }
   /** Makes every sync of a peer take this many milliseconds longer, until it is set to 0 or the peer restarts. */
-  async slowDisk(number: number, syncMs: number): Promise<void> {
-    await this.peer(number).requestAll('disk', syncMs)
+  async slowDisk(number: number, syncMs: Duration): Promise<void> {
+    await this.peer(number).requestAll('disk', millisecondsOf(syncMs, 'syncMs'))
   }
 
   /** Kills a peer if it runs, and starts it again. */
@@ -317,10 +320,11 @@ export class Testnet {
     name: string,
     method: string,
     args: readonly unknown[] = [],
-    timeoutMs?: number,
+    timeoutMs?: Duration,
   ): Promise<unknown> {
-    const options = timeoutMs === undefined ? undefined : { timeoutMs }
-    const waitMs = Math.min((timeoutMs ?? NO_LIMIT_MS) + 5_000, NO_LIMIT_MS)
+    const ms = millisecondsOf(timeoutMs, 'timeoutMs')
+    const options = ms === undefined ? undefined : { timeoutMs: ms }
+    const waitMs = Math.min((ms ?? NO_LIMIT_MS) + 5_000, NO_LIMIT_MS)
     return this.peer(number).request('call', [type, name, method, args, options], waitMs)
   }
 
@@ -386,31 +390,31 @@ export class Testnet {
    * The number of the peer that hosts an actor, according to a majority of the answering peers. During a move or a
    * failover, it waits for the next host. Rejects like `waitUntil` if there is none in time.
    */
-  hostOf(type: string, name: string, timeoutMs?: number): Promise<number> {
+  hostOf(type: string, name: string, timeoutMs?: Duration): Promise<number> {
     return this.#agreed(`the host of ${type}/${name}`, (views) => hostIn(views, type, name), timeoutMs)
   }
 
   /** The number of the head, according to a majority of the answering peers. Between two terms, it waits. */
-  head(timeoutMs?: number): Promise<number> {
+  head(timeoutMs?: Duration): Promise<number> {
     return this.#agreed('the head', headIn, timeoutMs)
   }
 
   async #agreed(
     what: string,
     peerIn: (views: readonly PeerView[]) => number | undefined,
-    timeoutMs: number | undefined,
+    timeoutMs: Duration | undefined,
   ): Promise<number> {
     const isAgreed = (views: readonly PeerView[]): boolean => peerIn(views) !== undefined
     return peerIn(await this.waitUntil(`a majority agrees on ${what}`, isAgreed, timeoutMs)) as number
   }
 
   /** Waits until the running peers see exactly each other and agree on a head. */
-  settled(timeoutMs?: number): Promise<readonly PeerView[]> {
+  settled(timeoutMs?: Duration): Promise<readonly PeerView[]> {
     return this.waitUntil('the running peers see each other and agree on a head', isSettled, timeoutMs)
   }
 
   /** Waits until every running peer considers this one gone. */
-  noticed(number: number, timeoutMs?: number): Promise<readonly PeerView[]> {
+  noticed(number: number, timeoutMs?: Duration): Promise<readonly PeerView[]> {
     const lost = this.peer(number).peerId ?? ''
     return this.waitUntil(
       `the others notice that peer ${number} is gone`,
@@ -423,13 +427,13 @@ export class Testnet {
   async waitUntil(
     what: string,
     holds: (views: readonly PeerView[]) => boolean | Promise<boolean>,
-    timeoutMs: number = DEFAULT_WAIT_MS,
+    timeoutMs: Duration = DEFAULT_WAIT_MS,
   ): Promise<readonly PeerView[]> {
-    const deadline = performance.now() + timeoutMs
+    const waitMs = millisecondsOf(timeoutMs, 'timeoutMs')
+    const deadline = performance.now() + waitMs
     let views = await this.views()
     while (!(await holds(views))) {
-      if (performance.now() > deadline)
-        throw new Error(this.#dump(`after ${timeoutMs} ms, not: ${what}`, views))
+      if (performance.now() > deadline) throw new Error(this.#dump(`after ${waitMs} ms, not: ${what}`, views))
       await new Promise((resolve) => setTimeout(resolve, POLL_MS))
       views = await this.views()
     }
@@ -470,4 +474,13 @@ export class Testnet {
   #otherAddresses(number: number): readonly string[] {
     return this.peers.filter((peer) => peer.number !== number).flatMap((peer) => peer.addresses)
   }
+}
+
+/** These settings with a number for each Temporal.Duration, which could not be sent to the process of a peer. */
+function inMilliseconds(settings: object): object {
+  const entries = Object.entries(settings).map(([name, given]) => {
+    const value = millisecondsOf(given, `settings.${name}`)
+    return [name, typeof value === 'object' && value !== null ? inMilliseconds(value) : value]
+  })
+  return Object.fromEntries(entries)
 }

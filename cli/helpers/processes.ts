@@ -15,6 +15,7 @@ import type { Logger } from 'pino'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
 import type { ArchiveOptions } from '../../node/api/archive.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
+import { millisecondsOf } from '../../node/api/option-names.ts'
 import { BEAT_MS, frozenAfterMs, Silence } from '../../node/attach/silence.ts'
 import { lastHolderOf } from '../../node/peer/directory/holder-lock.ts'
 import { youngGenerationFlags } from '../../node/ports/heap-flags.ts'
@@ -90,7 +91,8 @@ class Primary {
 
   /** A frozen holder stops all workers. Any other worker only loses its actors, and may go on later. */
   #watch(): void {
-    const busyTimeoutMs = this.#options.settings?.busyTimeoutMs ?? defaultMeshSettings.busyTimeoutMs
+    const { busyTimeoutMs: given = defaultMeshSettings.busyTimeoutMs } = this.#options.settings ?? {}
+    const busyTimeoutMs = millisecondsOf(given, 'settings.busyTimeoutMs')
     for (const [worker, state] of this.#workers) {
       const silence = this.#silences.get(worker)!
       const limitMs = frozenAfterMs(busyTimeoutMs) * (state === 'up' ? 1 : 2 ** this.#frozenStarts)
@@ -220,7 +222,11 @@ export async function joinPrimary(io: Io): Promise<OwnWorker> {
         untilLast(
           node,
           stop,
-          2 * (order.options.settings?.leaveTimeoutMs ?? defaultMeshSettings.leaveTimeoutMs),
+          2 *
+            millisecondsOf(
+              order.options.settings?.leaveTimeoutMs ?? defaultMeshSettings.leaveTimeoutMs,
+              'settings.leaveTimeoutMs',
+            ),
         ),
       )
       node.on('warning', ({ code }) => code === 'DATA_DIR_GONE' && tell('gone'))

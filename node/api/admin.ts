@@ -15,6 +15,7 @@ import type {
   DeadLetterRetryResult,
 } from './dead-letters.ts'
 import type { JobStatus } from './definition.ts'
+import type { Duration, Time } from './durations.ts'
 import type { ActorHistory, HistoryOptions } from './history.ts'
 import type { ActorExplained, ActorState, ImportedActor, ImportOptions, StateOptions } from './inspection.ts'
 import type {
@@ -424,7 +425,7 @@ export interface MemberStatus {
 /** For `admin.actors.erase`. */
 export interface EraseOptions {
   /** The longest wait in milliseconds; default: ten minutes. The erasure goes on afterwards. */
-  readonly waitMs?: number
+  readonly waitMs?: Duration
   /** Begins no erasure, and reports on the last one. */
   readonly check?: boolean | undefined
   /** Rewrites all data, which also removes the overwritten values of living actors. */
@@ -489,7 +490,7 @@ export interface VerifyOptions {
 /** Options of `restoreMesh`. */
 export interface RestoreOptions extends VerifyOptions {
   /** Restores the newest restore point up to this time. A number is in milliseconds, like `Date.now()`. Default: the newest of all. */
-  readonly at?: Date | number | undefined
+  readonly at?: Time | undefined
   /** The number of a timeline. Only needed if two meshes have written to the address at the same time. */
   readonly timeline?: number | undefined
   /**

@@ -1,5 +1,7 @@
 // The options of a call.
 
+import type { Duration } from './durations.ts'
+
 /** Options of one call. A reference that has any cannot be passed, returned or stored (`UNSERIALISABLE_STATE`). */
 export interface CallOptions {
   /**
@@ -7,7 +9,7 @@ export interface CallOptions {
    * Without it, a call has 30 s, which begin anew while its method runs in a worker, makes checkpoints or waits for such a
    * call, and while the call is queued behind one. For a send, it limits only the time until that is stored.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Duration
   /** Retries after a lost host. The call keeps its ID, so it takes effect once. Default -1: until the timeout. */
   readonly maxRetries?: number
   /**

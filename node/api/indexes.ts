@@ -1,10 +1,16 @@
 // Indexes and the change feed, as an app declares and reads them (ADR 0061).
 
 import type { CallOptions } from './call-options.ts'
+import type { TemporalValue } from './durations.ts'
 import type { Watch } from './watch.ts'
 
 /** Parts of different types sort in this order. Strings sort as `<` compares them. NaN and invalid dates have no order. */
-export type KeyPart = null | boolean | number | Date | string
+export type KeyPart = null | boolean | number | Date | string | OrderedTemporal
+
+/** Each type sorts as its `compare` does, and values that compare as equal are one key. A Duration has no months or years. */
+type OrderedTemporal = TemporalValue<
+  'Instant' | 'ZonedDateTime' | 'PlainDate' | 'PlainDateTime' | 'PlainTime' | 'PlainYearMonth' | 'Duration'
+>
 
 /** One part, or several that are compared from the left. At most 1,000 characters. */
 export type IndexKey = KeyPart | readonly KeyPart[]
@@ -103,7 +109,7 @@ type BoundOf<Part> = Part extends string
     ? number
     : Part extends boolean
       ? boolean
-      : Extract<Part, Date>
+      : Extract<Part, Date | OrderedTemporal>
 
 interface Bounds<Bound> {
   readonly gt?: Bound

@@ -1,6 +1,7 @@
 // The public types of invites, roles, expulsions and new secrets (docs/operating/trust.md).
 
 import type { Role } from '../../mesh/registry/roles.ts'
+import type { Duration } from './durations.ts'
 import type { PeerRef } from './status.ts'
 
 /** Options of `node.admin.members.invite`. */
@@ -10,10 +11,14 @@ export interface InviteOptions {
   /** How many peers can join with it, from 1 to 10,000. Default 1. */
   readonly uses?: number
   /** Milliseconds until it expires. Default: a day. */
-  readonly expiresInMs?: number
+  readonly expiresInMs?: Duration
 }
 
-export const DEFAULT_INVITE: Required<InviteOptions> = { role: 'host', uses: 1, expiresInMs: 24 * 3600_000 }
+export const DEFAULT_INVITE: Required<InviteOptions> & { readonly expiresInMs: number } = {
+  role: 'host',
+  uses: 1,
+  expiresInMs: 24 * 3600_000,
+}
 /** The registry lists every peer that has used an invite. */
 export const MAX_INVITE_USES = 10_000
 

@@ -9,6 +9,7 @@ import type { ArchiveOptions } from './archive.ts'
 import type { CallOptions } from './call-options.ts'
 import type { CLOSE } from './close.ts'
 import type { MeshDefinition } from './definition.ts'
+import type { Duration } from './durations.ts'
 import type { Changes, ChangesOptions, IndexOf, StatesOf } from './indexes.ts'
 import type { KeyValueStore } from './kv.ts'
 import type { Logger } from './logger.ts'
@@ -18,7 +19,9 @@ import type { ActorName, PeerRef } from './status.ts'
 import type { TakingTx, TransactionOptions, TransactionWork } from './transactions.ts'
 
 /** Each setting can be left out, also within a group such as `membership`. */
-type Overrides<Settings> = { readonly [Name in keyof Settings]?: Partial<Settings[Name]> }
+type Overrides<Settings> = {
+  readonly [Name in keyof Settings]?: Name extends `${string}Ms` ? Duration : Overrides<Settings[Name]>
+}
 
 /** Timeouts and limits of the protocol (docs/reference/options-and-errors.md). Omitted ones keep their defaults. */
 export interface NodeSettings
@@ -104,7 +107,7 @@ export interface NodeOptions extends Omit<MeshDefinition, 'actors'> {
    * Meanwhile the log says what the peer waits for. Default 45,000; `Infinity`: never. A peer that returns to its mesh
    * does not wait.
    */
-  readonly joinTimeoutMs?: number
+  readonly joinTimeoutMs?: Duration
   /** From `mesh members invite`. It makes this peer a member; later starts with the same directory do not need it. */
   readonly invite?: string
   /**

@@ -5,6 +5,7 @@
 
 import { inspect } from 'node:util'
 import { MAX_TIMEOUT_MS } from '../ports/timing.ts'
+import { type InMilliseconds, lengthOf } from './durations.ts'
 import { MeshError } from './errors.ts'
 
 export type OptionRule = readonly [isRight: (value: unknown) => boolean, wanted: string]
@@ -17,9 +18,19 @@ export const SIGNAL: OptionRule = [
   (value) => typeof (value as AbortSignal | null)?.addEventListener === 'function',
   'an AbortSignal, such as controller.signal or AbortSignal.timeout(5000)',
 ]
+
+const badInput = (text: string): Error => new MeshError('BAD_INPUT', text)
+
+/** The milliseconds of a `Temporal.Duration`, and any other value as it is. Throws BAD_INPUT for months and years. */
+export const millisecondsOf = <Given>(given: Given, what: string): InMilliseconds<Given> =>
+  lengthOf(given, what, badInput)
+
 /** No timer lasts longer, and a larger number is usually a deadline, such as `Date.now() + 5000`. */
 export const TIMEOUT: OptionRule = [
-  (value) => typeof value === 'number' && value > 0 && (value <= MAX_TIMEOUT_MS || value === Infinity),
+  (value) => {
+    const ms = millisecondsOf(value, 'timeoutMs')
+    return typeof ms === 'number' && ms > 0 && (ms <= MAX_TIMEOUT_MS || ms === Infinity)
+  },
   `a duration in milliseconds, above 0 and at most ${MAX_TIMEOUT_MS} (24 days), or Infinity for the longest`,
 ]
 

@@ -1,11 +1,12 @@
 // The public types of `admin.actors.restore`, which takes actors of a running mesh back to an earlier state (docs/guide/history.md).
 
 import type { ArchiveAddress } from './archive.ts'
+import type { Time } from './durations.ts'
 
 /** Without `name`, `prefix` or a bound, it means all actors of the type. Names are compared like JavaScript's strings. */
 export interface RestoreActorsOptions {
   /** A Date, or wall-clock milliseconds. With a `source` it may be left out, and is then the newest restore point of that. */
-  readonly at?: Date | number | undefined
+  readonly at?: Time | undefined
   /** In place of `at`: the number of a record in the `admin.actors.history` of the actor `name`. Unlike a time, it tells apart changes of one millisecond. */
   readonly record?: number | undefined
   readonly name?: string

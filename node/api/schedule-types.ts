@@ -1,5 +1,7 @@
 // The types of `this.schedule`.
 
+import type { Duration, Time } from './durations.ts'
+
 /** An alarm or interval. */
 export interface ScheduledCall {
   readonly id: string
@@ -37,26 +39,22 @@ export interface CronOptions {
  */
 export interface Schedule<A> {
   /** Once, at a Date or at milliseconds since 1970. At most ten years ahead. A time in seconds is refused. */
-  at<Args extends readonly unknown[]>(
-    when: Date | number,
-    method: (...args: Args) => unknown,
-    ...args: Args
-  ): string
-  at(when: Date | number, method: keyof A & string, ...args: unknown[]): string
+  at<Args extends readonly unknown[]>(when: Time, method: (...args: Args) => unknown, ...args: Args): string
+  at(when: Time, method: keyof A & string, ...args: unknown[]): string
   /** Once, after that many milliseconds. */
   after<Args extends readonly unknown[]>(
-    ms: number,
+    ms: Duration,
     method: (...args: Args) => unknown,
     ...args: Args
   ): string
-  after(ms: number, method: keyof A & string, ...args: unknown[]): string
+  after(ms: Duration, method: keyof A & string, ...args: unknown[]): string
   /** Repeatedly, first after that many milliseconds, at least 1000. If several runs were missed, one makes up for them. */
   every<Args extends readonly unknown[]>(
-    ms: number,
+    ms: Duration,
     method: (...args: Args) => unknown,
     ...args: Args
   ): string
-  every(ms: number, method: keyof A & string, ...args: unknown[]): string
+  every(ms: Duration, method: keyof A & string, ...args: unknown[]): string
   /**
    * Repeatedly, at the times of a cron expression: minute, hour, day, month and weekday, after optional seconds. A daily
    * time that summer time skips or repeats runs once. If several runs were missed, one makes up for them.

@@ -6,7 +6,7 @@ import { Actor } from './actor.ts'
 
 class Timer extends Actor {
   set(how: 'at' | 'after' | 'every', time: unknown, options = {}) {
-    this.schedule.with(options)[how](time as number, 'count')
+    this.schedule.with(options)[how as 'at'](time as number, 'count')
   }
   count() {
     return this.schedule.list().length

@@ -1,8 +1,9 @@
 // `this.schedule` and `this.workflows` of the actor whose method is running.
 
-import { inspect, types } from 'node:util'
+import { inspect } from 'node:util'
+import { type Duration, epochMillisecondsOf, type Time } from './durations.ts'
 import { MeshError } from './errors.ts'
-import { checkNames } from './option-names.ts'
+import { checkNames, millisecondsOf } from './option-names.ts'
 import {
   type AlarmsView,
   type AlarmTime,
@@ -23,14 +24,18 @@ class ActorSchedule {
     this.#options = options
   }
 
-  at(when: Date | number, method: MethodOrName, ...args: unknown[]): string {
-    return this.#set({ at: millisecondsIn(types.isDate(when) ? when.getTime() : when) }, method, args)
+  at(when: Time, method: MethodOrName, ...args: unknown[]): string {
+    return this.#set({ at: millisecondsIn(epochMillisecondsOf(when)) }, method, args)
   }
-  after(ms: number, method: MethodOrName, ...args: unknown[]): string {
-    return this.#set({ afterMs: millisecondsIn(ms) }, method, args)
+  after(ms: Duration, method: MethodOrName, ...args: unknown[]): string {
+    return this.#set({ afterMs: millisecondsIn(millisecondsOf(ms, 'the time of an alarm')) }, method, args)
   }
-  every(ms: number, method: MethodOrName, ...args: unknown[]): string {
-    return this.#set({ afterMs: millisecondsIn(ms), repeats: true }, method, args)
+  every(ms: Duration, method: MethodOrName, ...args: unknown[]): string {
+    return this.#set(
+      { afterMs: millisecondsIn(millisecondsOf(ms, 'the time of an alarm')), repeats: true },
+      method,
+      args,
+    )
   }
   cron(expression: string, ...rest: unknown[]): string {
     const hasOptions = typeof rest[0] === 'object' && rest[0] !== null
@@ -65,7 +70,7 @@ function millisecondsIn(time: unknown): number {
   if (typeof time === 'number') return time
   throw new MeshError(
     'BAD_INPUT',
-    `the time of an alarm is ${inspect(time)}: give a number of milliseconds, or a Date to schedule.at`,
+    `the time of an alarm is ${inspect(time)}: give a number of milliseconds, or a Date or an Instant to schedule.at, and a Duration to schedule.after and schedule.every`,
   )
 }
 

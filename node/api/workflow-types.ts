@@ -1,6 +1,7 @@
 // The types of `this.workflows`, and of what a workflow's method gets.
 
 import type { RetryOptions } from './actor-options.ts'
+import type { Duration } from './durations.ts'
 
 /** The workflows of one actor. What a call starts and cancels is part of its change, and dropped if it throws. */
 export interface Workflows {
@@ -67,7 +68,7 @@ export interface Workflow {
     options: UntilOptions,
   ): Promise<Exclude<Result, null | false> | undefined>
   /** Waits for that many milliseconds from the first time that it was reached, ten years at most. */
-  sleep(name: string, ms: number, options?: TurnOptions): Promise<void>
+  sleep(name: string, ms: Duration, options?: TurnOptions): Promise<void>
   /**
    * Runs the functions side by side. The first that returns or throws wins, and the others are cancelled: their steps get
    * their signal, and their operations throw WORKFLOW_CANCELLED. When they have ended, it resolves with the key and the
@@ -115,7 +116,7 @@ export interface TurnOptions {
 /** Options of a wait for a state. */
 export interface UntilOptions extends TurnOptions {
   /** Milliseconds from the first time that it was reached. Default: no limit. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Duration
 }
 
 /** Options of a step. Those for retries default to the `retry` of its class. A PublicError is never retried. */
@@ -124,7 +125,7 @@ export interface StepOptions extends RetryOptions, TurnOptions {
    * An attempt fails with STEP_TIMEOUT after this many milliseconds. Default: ten minutes after its start, or after it has last
    * waited for a method that runs in a worker or makes checkpoints. A step in a worker has no default limit.
    */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Duration
   /** Each attempt first waits for a slot under this limit. That uses up neither an attempt nor its time. */
   readonly limit?: StepLimit
 }

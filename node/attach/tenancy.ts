@@ -305,7 +305,7 @@ export class Tenancy {
             )
           )
       }
-      if (!this.#hasStarted && waitedMs > (this.#options.joinTimeoutMs ?? JOIN_TIMEOUT_MS))
+      if (!this.#hasStarted && waitedMs > (this.checked.joinTimeoutMs ?? JOIN_TIMEOUT_MS))
         throw new MeshError('DATA_DIR_IN_USE', whyUnattached())
       if (waitedMs < REPORT_AFTER_MS || hasReported) continue
       hasReported = true

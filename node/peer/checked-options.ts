@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { MeshError } from '../api/errors.ts'
 import type { NodeOptions, NodeSettings } from '../api/node.ts'
-import { checkDefined, checkNames, FLAG, type OptionRule, TEXT } from '../api/option-names.ts'
+import { checkDefined, checkNames, FLAG, millisecondsOf, type OptionRule, TEXT } from '../api/option-names.ts'
 import { checkLabels, checkResources } from '../kernel/type/placement.ts'
 import { checkLastingNames } from '../kernel/type/type-names.ts'
 import { MEMORY_BYTES, memoryBudget } from '../limits/memory-budget.ts'
@@ -16,6 +16,7 @@ import { archiveOf } from './archive-option.ts'
 import { defaultLog } from './default-log.ts'
 
 const isText = (value: unknown): boolean => typeof value === 'string'
+const isNotNegative = (value: unknown): boolean => typeof value === 'number' && value >= 0
 const isObject = (value: unknown): value is object =>
   typeof value === 'object' && value !== null && !(value instanceof Map)
 
@@ -47,7 +48,10 @@ const RULES: Readonly<Record<keyof NodeOptions, OptionRule>> = {
   ],
   join: ADDRESSES,
   expect: [(value) => Number.isInteger(value) && (value as number) >= 1, 'a number of peers, such as 3'],
-  joinTimeoutMs: [(value) => typeof value === 'number' && value >= 0, 'a number of milliseconds'],
+  joinTimeoutMs: [
+    (value) => isNotNegative(millisecondsOf(value, 'joinTimeoutMs')),
+    'a number of milliseconds',
+  ],
   invite: [isText, 'a string; invite() of a node gives a promise, which has to be awaited'],
   secret: TEXT,
   actors: [isObject, 'classes by the names of their types, such as { Counter }'],
@@ -122,10 +126,11 @@ export function settingsOf(given: NodeSettings = {}, expect = defaultMeshSetting
 function withDefaults<Values extends object>(given: object, defaults: Values, path: string): Values {
   checkNames(given, defaults, path)
   const values = Object.entries(defaults).map(([name, usual]) => {
-    const value: unknown = Reflect.get(given, name) ?? usual
     const where = `${path}.${name}`
+    const setting: unknown = Reflect.get(given, name) ?? usual
+    const value = name.endsWith('Ms') ? millisecondsOf(setting, where) : setting
     if (isObject(usual) && isObject(value)) return [name, withDefaults(value, usual, where)]
-    if (typeof usual === 'number' && typeof value === 'number' && value >= 0) return [name, value]
+    if (typeof usual === 'number' && isNotNegative(value)) return [name, value]
     throw wrong(where, shownValue(value), isObject(usual) ? 'an object' : `a number; the default is ${usual}`)
   })
   return Object.fromEntries(values) as Values
@@ -149,5 +154,6 @@ export function readOptions(options: NodeOptions) {
   checkLastingNames(options.actors ?? {})
   const release = releaseOf(options.release ?? process.env['MESH_RELEASE'])
   const logger = options.logger ?? defaultLog
-  return { settings, memory, archive, release, logger, dataDir: resolve(options.dataDir) }
+  const joinTimeoutMs = millisecondsOf(options.joinTimeoutMs, 'joinTimeoutMs')
+  return { settings, joinTimeoutMs, memory, archive, release, logger, dataDir: resolve(options.dataDir) }
 }

@@ -25,6 +25,7 @@ import { commandLine } from '../api/command-line.ts'
 import { MeshError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
+import { millisecondsOf } from '../api/option-names.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { ArchiveReader, reachOf, readSource, userErrorOf } from '../modules/past/archive/archive-reader.ts'
 import type { Archiver } from '../modules/past/archive/archiver.ts'
@@ -83,7 +84,10 @@ export async function foundOrRestore(parts: FounderParts): Promise<boolean> {
         `another mesh has the lease of the archive ${archive.url}. This peer starts when that mesh has stopped, or has been silent for ${LEASE_MS / 1000} to ${RESTING_LEASE_MS / 1000} s. A platform has to stop the old server without waiting for this one to be healthy`,
       )
     }
-    const waiting = { patienceMs: options.joinTimeoutMs ?? OVERLAP_MS, onWait }
+    const waiting = {
+      patienceMs: millisecondsOf(options.joinTimeoutMs ?? OVERLAP_MS, 'joinTimeoutMs'),
+      onWait,
+    }
     const { retentionMs: _, cipher: __, ...source } = archive
     return await readSource(source, first.hasMoment ? 'restored' : 'used', (objects, key) =>
       asFounder({ objects, key, clock: realClock, self: driver.self, ...waiting }, async (claim) => {
@@ -141,7 +145,7 @@ interface ArchiveFindings {
 }
 
 async function look(archive: CheckedArchive, parts: FounderParts): Promise<ArchiveFindings> {
-  const { joinTimeoutMs = LOOK_MS } = parts.options
+  const joinTimeoutMs = millisecondsOf(parts.options.joinTimeoutMs ?? LOOK_MS, 'joinTimeoutMs')
   const deadline = performance.now() + Math.min(LOOK_MS, joinTimeoutMs)
   for (;;) {
     const objects = await openObjects(archive, { readMs: deadline - performance.now(), writeMs: 0 })

@@ -3,6 +3,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import type { ActorClasses } from '../../node/api/actor.ts'
+import type { Duration, Time } from '../../node/api/durations.ts'
 import type { MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import type { Services, ServicesOption } from '../../node/api/services.ts'
 
@@ -23,13 +24,13 @@ export interface TestMeshOptions
   /** The number of peers from 1 to 20, or the options of each. Default 3. */
   readonly peers?: number | readonly TestMeshPeerOptions[]
   /** The time at which the mesh's clock starts, as a Date or in milliseconds since 1970. Default: `Date.now()`. */
-  readonly now?: Date | number
+  readonly now?: Time
   /**
    * Real milliseconds for which `advance` waits for a method that awaits something outside the mesh, such as a file or a
    * timer. After that, time passes without the method, and the log says so. A rerun that waits for a slow branch gets as
    * much real time, whatever the test waits for. Default 2000.
    */
-  readonly patienceMs?: number
+  readonly patienceMs?: Duration
   /** Meshes with the same seed make the same IDs, such as `context.callId`. Default 1. */
   readonly seed?: number
   /** Gets the warnings of the peers, such as that an alarm failed. Default: `console.error`. */
@@ -74,7 +75,7 @@ export interface TestMesh extends AsyncDisposable {
    * of the mesh's own time, and ten seconds with the real waits of methods, or `patienceMs` if that is longer. If actors
    * still run then, the log says so.
    */
-  advance(duration: number | string): Promise<void>
+  advance(duration: Duration | string): Promise<void>
   /** Waits for the work that is under way, such as sends, and until watches and feeds have all changes. The same as `advance(0)`. */
   settle(): Promise<void>
 

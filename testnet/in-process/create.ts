@@ -6,6 +6,7 @@ import { type PeerId, peerId } from '../../mesh/ids.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses } from '../../node/api/actor.ts'
 import type { WithCheckedClasses } from '../../node/api/class-checks.ts'
+import type { Duration } from '../../node/api/durations.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
 import { outside } from '../../node/api/running-call.ts'
@@ -259,7 +260,7 @@ class InProcessMesh implements HarnessedMesh {
     }
   }
 
-  async advance(duration: number | string): Promise<void> {
+  async advance(duration: Duration | string): Promise<void> {
     this.#checkOpen()
     await this.#time.advance(durationOf(duration))
   }

@@ -1,9 +1,16 @@
 // Checks what a test gives to its mesh, before anything starts or changes.
 
-import { inspect, types } from 'node:util'
+import { inspect } from 'node:util'
 import { definitionOf } from '../../node/api/definition.ts'
+import { type Duration, epochMillisecondsOf } from '../../node/api/durations.ts'
 import { MeshError } from '../../node/api/errors.ts'
-import { checkNames, checkOptions, FLAG, type OptionRule } from '../../node/api/option-names.ts'
+import {
+  checkNames,
+  checkOptions,
+  FLAG,
+  millisecondsOf,
+  type OptionRule,
+} from '../../node/api/option-names.ts'
 import { checkNotInSeconds } from '../../node/api/times.ts'
 import { ActorTypes } from '../../node/kernel/type/known-types.ts'
 import { checkLabels, checkResources } from '../../node/kernel/type/placement.ts'
@@ -21,7 +28,8 @@ const PATIENCE_MS = 2000
 const LONGEST_MS = 36_600 * 86_400_000
 
 /** The options with their defaults. */
-export interface TestMeshSettings extends Required<Pick<TestMeshOptions, 'patienceMs' | 'seed' | 'log'>> {
+export interface TestMeshSettings extends Required<Pick<TestMeshOptions, 'seed' | 'log'>> {
+  readonly patienceMs: number
   readonly peers: readonly TestMeshPeerOptions[]
   /** Of the test's own node. */
   readonly own: TestMeshPeerOptions
@@ -69,7 +77,8 @@ export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
     'options, such as { actors: { Counter } }',
   )
   checkNames(options, OPTIONS, 'options')
-  const { peers = 3, now = Date.now(), patienceMs = PATIENCE_MS, seed = 1 } = options
+  const { peers = 3, now = Date.now(), patienceMs: patience = PATIENCE_MS, seed = 1 } = options
+  const patienceMs = millisecondsOf(patience, 'patienceMs')
   const { log = (line) => console.error(line) } = options
   const count = typeof peers === 'number' ? peers : peers?.length
   const isCount = Number.isInteger(count) && count >= 1 && count <= MOST_PEERS
@@ -79,9 +88,9 @@ export function checkedOptions(options: TestMeshOptions): TestMeshSettings {
     peers,
     `a number from 1 to ${MOST_PEERS}, or a list of options`,
   )
-  const at = types.isDate(now) ? now.getTime() : now
+  const at = epochMillisecondsOf(now) as number
   const isTime = typeof at === 'number' && at >= 0 && !Number.isNaN(new Date(at).getTime())
-  check(isTime, 'now', now, 'a Date, or milliseconds since 1970')
+  check(isTime, 'now', now, 'a Date, an Instant, or milliseconds since 1970')
   checkNotInSeconds('now', at, Date.now())
   check(
     typeof patienceMs === 'number' && patienceMs >= 0,
@@ -138,8 +147,8 @@ function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
 }
 
 /** Milliseconds. Throws BAD_INPUT. */
-export function durationOf(duration: number | string): number {
-  const ms = typeof duration === 'string' ? msOf(duration) : duration
+export function durationOf(duration: Duration | string): number {
+  const ms = typeof duration === 'string' ? msOf(duration) : millisecondsOf(duration, 'the duration')
   check(
     Number.isFinite(ms) && ms >= 0,
     'the duration',

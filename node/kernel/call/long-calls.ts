@@ -22,6 +22,7 @@
 
 import type { CallOptions } from '../../api/call-options.ts'
 import { MeshError } from '../../api/errors.ts'
+import { millisecondsOf } from '../../api/option-names.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 
 /** The time of a call without a `timeoutMs`, and the length of a lease. */
@@ -31,7 +32,8 @@ export const DEFAULT_TIMEOUT_MS = 30_000
 export const POLL_MS = 5000
 
 /** Throws BAD_INPUT. */
-export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: Pick<CallOptions, 'timeoutMs'>): number {
+export function timeoutOf({ timeoutMs: given = DEFAULT_TIMEOUT_MS }: Pick<CallOptions, 'timeoutMs'>): number {
+  const timeoutMs = millisecondsOf(given, 'timeoutMs')
   if (timeoutMs > 0 && !Number.isNaN(timeoutMs)) return Math.min(timeoutMs, MAX_TIMEOUT_MS)
   throw new MeshError('BAD_INPUT', `timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
 }

@@ -2,6 +2,7 @@
 
 import type { ActorOptions, Durability } from '../../api/actor-options.ts'
 import { MeshError } from '../../api/errors.ts'
+import { millisecondsOf } from '../../api/option-names.ts'
 
 /** Answered changes are written after this time or this many calls. If both are Infinity, the class calls `checkpoint` itself. */
 export interface RelaxedLimits {
@@ -41,7 +42,8 @@ function limitsOf(option: string, durability: Durability): RelaxedLimits | undef
     `${option} is ${JSON.stringify(durability)}: 'synced', 'manual', or { everyMs, everyCalls } with one of them or both, whole numbers from 1`,
   )
   if (typeof durability !== 'object' || durability === null) throw wrong
-  const { everyMs, everyCalls, ...rest } = durability
+  const { everyMs: every, everyCalls, ...rest } = durability
+  const everyMs = millisecondsOf(every, `${option}.everyMs`)
   const given = [everyMs, everyCalls].filter((value) => value !== undefined)
   if (given.length === 0 || Object.keys(rest).length > 0) throw wrong
   if (!given.every((value) => Number.isSafeInteger(value) && value >= 1)) throw wrong

@@ -4,7 +4,7 @@ import { integer, object, optional, type ShapeFields, tryRead, where } from '../
 import type { ActorClass } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
 import { MeshError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkNames, millisecondsOf } from '../../api/option-names.ts'
 import { moduleOf } from './class-origins.ts'
 
 export interface Isolation {
@@ -23,7 +23,10 @@ const MIN_MEMORY_MB = 16
 const fields: ShapeFields<Exclude<ActorOptions['isolation'], string | undefined>> = {
   worker: optional(where((value) => URL.canParse(String(value)), 'a URL')),
   unresponsiveMs: optional(
-    where((ms) => typeof ms === 'number' && ms >= MIN_UNRESPONSIVE_MS && ms <= 2 ** 31 - 1, 'milliseconds'),
+    where((given) => {
+      const ms = millisecondsOf(given, 'unresponsiveMs')
+      return typeof ms === 'number' && ms >= MIN_UNRESPONSIVE_MS && ms <= 2 ** 31 - 1
+    }, 'milliseconds'),
   ),
   memoryMb: optional(integer(MIN_MEMORY_MB)),
 }
@@ -44,7 +47,7 @@ export function isolationOf(name: string, type: ActorClass, input: ActorOptions)
   // An inherited `worker` URL comes second, because the base class's module need not export the subclass.
   const module =
     Object.hasOwn(type, 'options') && type.options?.isolation ? (named ?? known) : (known ?? named)
-  return { module, unresponsiveMs, memoryMb }
+  return { module, unresponsiveMs: millisecondsOf(unresponsiveMs, 'unresponsiveMs'), memoryMb }
 }
 
 /** Throws BAD_INPUT for a class that no worker could load. */

@@ -2,10 +2,10 @@
 
 import type { RetryOptions } from '../../api/actor-options.ts'
 import { MeshError } from '../../api/errors.ts'
-import { checkNames } from '../../api/option-names.ts'
+import { checkNames, millisecondsOf } from '../../api/option-names.ts'
 import { MAX_TIMEOUT_MS } from '../../ports/timing.ts'
 
-export type RetryPolicy = Required<RetryOptions>
+export type RetryPolicy = Readonly<Record<keyof RetryOptions, number>>
 
 /** Pauses of 1, 4, 16 and 64 seconds, because most outages that fail a method last only as long as a failover. */
 export const DEFAULT_RETRY: RetryPolicy = { attempts: 5, delayMs: 1000, factor: 4, maxDelayMs: 3_600_000 }
@@ -20,7 +20,8 @@ export function retryPolicyOf(
     throw new MeshError('BAD_INPUT', `${where} is ${given}, but must be an object, such as { attempts: 10 }`)
   checkNames(given, DEFAULT_RETRY, where)
   const checked = (name: keyof RetryPolicy, most: number, usual = defaults[name]): number => {
-    const value = given[name] ?? usual
+    const option = given[name] ?? usual
+    const value = name.endsWith('Ms') ? millisecondsOf(option, `${where}.${name}`) : option
     if (typeof value === 'number' && value >= 1 && value <= most) return value
     throw new MeshError('BAD_INPUT', `${where}.${name} is ${value}, but must be a number from 1 to ${most}`)
   }

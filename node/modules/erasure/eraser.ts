@@ -17,7 +17,7 @@ import {
 import type { Erasure } from '../../../mesh/registry/types.ts'
 import type { EraseOptions, EraseOutcome } from '../../api/admin.ts'
 import { MeshError } from '../../api/errors.ts'
-import { checkOptions, FLAG } from '../../api/option-names.ts'
+import { checkOptions, FLAG, millisecondsOf } from '../../api/option-names.ts'
 import { checkHost } from '../../driver/rights.ts'
 import type { DeadLetters } from '../../kernel/admin/dead-letters.ts'
 import type { HostModule } from '../../kernel/host/host-module.ts'
@@ -71,7 +71,8 @@ export class Eraser implements Module {
     const { mesh, clock } = this.#parts
     checkHost(mesh, 'erasing')
     checkOptions(options, { waitMs: true, check: FLAG, all: FLAG }, 'options')
-    const { waitMs = DEFAULT_WAIT_MS, check, all } = options
+    const { waitMs: wait = DEFAULT_WAIT_MS, check, all } = options
+    const waitMs = millisecondsOf(wait, 'waitMs')
     if (typeof waitMs !== 'number' || !(waitMs >= 0))
       throw new MeshError('BAD_INPUT', `waitMs is ${waitMs}: give a number of milliseconds, 0 or more`)
     if (check) await mesh.catchUp()

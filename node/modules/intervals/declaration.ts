@@ -2,6 +2,7 @@
 
 import { inspect } from 'node:util'
 import { MeshError } from '../../api/errors.ts'
+import { millisecondsOf } from '../../api/option-names.ts'
 import { optionsOf } from '../../kernel/type/class-options.ts'
 import type { Declaration } from '../../kernel/type/known-types.ts'
 import { type TypeInfo, takesConnections } from '../../kernel/type/type-info.ts'
@@ -35,7 +36,8 @@ export const declaredIntervals: Declaration = (info) => {
 
 function checked({ name, type, idleMs = defaultLimits.idleMs }: TypeInfo): DeclaredIntervals {
   const { methods = {} } = optionsOf(name, type)
-  return Object.entries(methods).flatMap(([method, { everyMs, pacesMessages = false }]) => {
+  return Object.entries(methods).flatMap(([method, { everyMs: every, pacesMessages = false }]) => {
+    const everyMs = millisecondsOf(every, `${name}.options.methods.${method}.everyMs`)
     if (everyMs === undefined) return []
     const refusal = (reason: string): MeshError =>
       new MeshError(

@@ -12,7 +12,7 @@ import type {
   KvSwap,
   KvWatchOptions,
 } from '../../api/kv.ts'
-import { checkDefined, checkNames, checkOptions, SIGNAL } from '../../api/option-names.ts'
+import { checkDefined, checkNames, checkOptions, millisecondsOf, SIGNAL } from '../../api/option-names.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../kernel/call/long-calls.ts'
 import { CALL_OPTIONS, checkedOptions } from '../../kernel/call/ref.ts'
 import { checkKey, checkPrefix, checkVersion, encodeValue, shardNames, shardOf } from './limits.ts'
@@ -102,8 +102,7 @@ export class KeyValue implements KeyValueStore {
     options: CallOptions,
   ): Promise<unknown> {
     const { call, clock } = this.#parts
-    const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
-    const deadline = clock.now() + timeoutMs
+    const deadline = clock.now() + millisecondsOf(options.timeoutMs ?? DEFAULT_TIMEOUT_MS, 'timeoutMs')
     try {
       return await call(shard, method, args, options)
     } catch (error) {

@@ -2,11 +2,11 @@
 // `FlowScope` carries the requests, and knows what the code may do in each place.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { RetryOptions } from '../../api/actor-options.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { StepLimit } from '../../api/workflow-types.ts'
 import type { CallScopeInit, Supervisor } from '../../kernel/call/scope.ts'
 import { type ErrorFrame, toFrame } from '../../kernel/messages/remote-error.ts'
+import type { RetryPolicy } from '../../kernel/type/retry-policy.ts'
 import { explainFrozen } from './frozen-copies.ts'
 
 /** A function of the `flow.race` or `flow.all` with the number `fork`. */
@@ -42,7 +42,7 @@ export type NameOptions = NameMarks &
         readonly kind: 'step'
         /** The time limit. Undefined means the default, which starts again after each computation that the step awaits. */
         readonly ms: number | undefined
-        readonly retry: Required<RetryOptions>
+        readonly retry: RetryPolicy
         readonly limit: StepLimit | undefined
       }
     | { readonly kind: 'turn' | 'until' | 'sleep'; readonly ms: number | undefined }

@@ -6,8 +6,16 @@ import { inspect, types } from 'node:util'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import type { Duration } from '../../api/durations.ts'
 import { MeshError } from '../../api/errors.ts'
-import { checkNames, checkOptions, FLAG, type OptionRule, TIMEOUT } from '../../api/option-names.ts'
+import {
+  checkNames,
+  checkOptions,
+  FLAG,
+  millisecondsOf,
+  type OptionRule,
+  TIMEOUT,
+} from '../../api/option-names.ts'
 import { outside } from '../../api/running-call.ts'
 import { checkNotInSeconds } from '../../api/times.ts'
 import { checkLength } from '../../api/unfit-values.ts'
@@ -387,7 +395,8 @@ const STEP_OPTIONS: Readonly<Record<keyof StepOptions, OptionRule | true>> = {
 
 function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): NameOptions {
   checkOptions(options, STEP_OPTIONS, `"${name}": options`)
-  const { timeoutMs: ms, cancellable: _, added: __, limit, ...retry } = options
+  const { timeoutMs, cancellable: _, added: __, limit, ...retry } = options
+  const ms = millisecondsOf(timeoutMs, 'timeoutMs')
   return {
     kind: 'step',
     ms: ms && Math.min(ms, MAX_TIMEOUT_MS),
@@ -418,11 +427,12 @@ function limitOf(step: string, limit: StepLimit | undefined): StepLimit | undefi
 }
 
 /** A negative duration counts as 0, because `sleep(name, at - Date.now())` gives one in a replay. */
-function durationOf(name: string, ms: number): number {
+function durationOf(name: string, given: Duration): number {
+  const ms = millisecondsOf(given, `the time for which "${name}" waits`)
   if (typeof ms !== 'number' || !(ms <= MAX_AHEAD_MS))
     throw new MeshError(
       'BAD_INPUT',
-      `"${name}" can't wait for ${inspect(ms)}: give milliseconds, at most ten years`,
+      `"${name}" can't wait for ${inspect(ms)}: give milliseconds or a Duration, at most ten years`,
     )
   // The workflow has subtracted `Date.now()`, so only that clock gives its `at` back.
   if (ms < 0) checkNotInSeconds(`the time until which "${name}" waits`, Date.now() + ms, Date.now())

@@ -9,7 +9,7 @@ import {
   type InviteStatus,
   MAX_INVITE_USES,
 } from '../../api/membership.ts'
-import { checkDefined, checkNames } from '../../api/option-names.ts'
+import { checkDefined, checkNames, millisecondsOf } from '../../api/option-names.ts'
 import { isHost } from '../../driver/rights.ts'
 import { encodeInvite, idOfInvite } from '../transport/invite.ts'
 import { createSecret, SigningKey } from '../transport/secret.ts'
@@ -32,8 +32,9 @@ export async function makeInvite(parts: TrustParts, options: InviteOptions = {})
   const {
     role = DEFAULT_INVITE.role,
     uses = DEFAULT_INVITE.uses,
-    expiresInMs = DEFAULT_INVITE.expiresInMs,
+    expiresInMs: expiresIn = DEFAULT_INVITE.expiresInMs,
   } = options
+  const expiresInMs = millisecondsOf(expiresIn, 'expiresInMs')
   if (!Number.isInteger(uses) || uses < 1 || uses > MAX_INVITE_USES)
     throw new MeshError('BAD_INPUT', `uses is ${uses}: give a whole number from 1 to ${MAX_INVITE_USES}`)
   if (typeof expiresInMs !== 'number' || !(expiresInMs >= 1 && expiresInMs <= MAX_DURATION_MS))

@@ -1,5 +1,6 @@
 // Checks the options of a client and of its calls. A page cannot load api/option-names.ts, and its errors are ClientErrors.
 
+import { lengthOf } from '../../api/durations.ts'
 import type { OptionRule } from '../../api/option-names.ts'
 import { MAX_KEY } from '../http/protocol.ts'
 import { badInput, ClientError, tooLarge } from './error.ts'
@@ -25,7 +26,13 @@ const CALL_OPTIONS: Rules<ClientCallOptions> = {
     (value) => typeof value === 'string' && /^[!-~]+$/.test(value),
     `1 to ${MAX_KEY} ASCII characters without spaces`,
   ],
-  timeoutMs: [(value) => typeof value === 'number' && value > 0, 'a number of milliseconds above 0'],
+  timeoutMs: [
+    (value) => {
+      const ms = lengthOf(value, 'options.timeoutMs', badInput)
+      return typeof ms === 'number' && ms > 0
+    },
+    'a number of milliseconds above 0',
+  ],
   signal: [
     (value) => typeof (value as AbortSignal).addEventListener === 'function',
     'an AbortSignal, such as controller.signal',

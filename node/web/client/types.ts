@@ -1,5 +1,6 @@
 // The client, as an app sees it.
 
+import type { Duration } from '../../api/durations.ts'
 import type { Watcher } from '../../api/watcher.ts'
 import type { ActorApi, ApiOf, HasApi, ListsOf, Paging } from '../http/api.ts'
 import type { ClientError } from './error.ts'
@@ -36,7 +37,7 @@ export interface ClientCallOptions {
   /** This user's calls of an actor with the same key take effect once within 24 hours, also from other clients. */
   readonly idempotencyKey?: string
   /** How long the client tries. Default and most: five minutes. */
-  readonly timeoutMs?: number
+  readonly timeoutMs?: Duration
   /** Ends the waiting. A call that was sent may still take effect. */
   readonly signal?: AbortSignal
 }

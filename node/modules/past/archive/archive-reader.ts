@@ -4,7 +4,6 @@
 //   and says how to choose.
 
 import { stat } from 'node:fs/promises'
-import { isDate } from 'node:util/types'
 import { checkAddress, isInBucket, openObjects } from '../../../../checkpoint/archive/address.ts'
 import { BackupFile, NoBackup } from '../../../../checkpoint/archive/backup-file.ts'
 import {
@@ -30,6 +29,7 @@ import { noteOldWork } from '../../../../mesh/registry/old-work.ts'
 import { stampAt, timeOf } from '../../../../mesh/registry/stamps.ts'
 import type { JournalEntry } from '../../../../mesh/registry/types.ts'
 import type { ArchiveAddress, ArchiveGap, ArchiveReach } from '../../../api/archive.ts'
+import { epochMillisecondsOf, type Time } from '../../../api/durations.ts'
 import { MeshError } from '../../../api/errors.ts'
 import { checkNames } from '../../../api/option-names.ts'
 import { checkInstalled, S3_CLIENT } from '../../../api/optional-packages.ts'
@@ -121,13 +121,13 @@ export async function readSource<Result>(
 }
 
 /** The option `at`, in wall-clock milliseconds. Throws BAD_INPUT. */
-export function timeOption(at: Date | number | undefined, now: number): number | undefined {
-  const time = isDate(at) ? at.getTime() : at
+export function timeOption(at: Time | undefined, now: number): number | undefined {
+  const time = epochMillisecondsOf(at)
   if (time === undefined) return undefined
   if (typeof time !== 'number' || !(Math.abs(time) <= MOST_TIME))
     throw new MeshError(
       'BAD_INPUT',
-      `at is ${String(at)}: give a Date, or milliseconds like those of Date.now()`,
+      `at is ${String(at)}: give a Date, an Instant, or milliseconds like those of Date.now()`,
     )
   checkNotInSeconds('at', time, now)
   return time

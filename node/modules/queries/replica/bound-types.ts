@@ -1,14 +1,16 @@
 // Notices a bound that can match no row because of its type, such as a Date for keys that are milliseconds.
 //
-// - [bound-fits-keys] A query fails if its bound is a number, a date or a string, and the keys under its prefixes have only
-//   another of these types there. `null` and booleans may stand for "none" beside any type, so they prove nothing.
+// - [bound-fits-keys] A query fails if its bound is a number, a date, a string or a Temporal value, and the keys under its
+//   prefixes have only another of these types there. `null` and booleans may stand for "none" beside any type, so they prove nothing.
 
 import type { PrefixCount } from '../../../api/indexes.ts'
 import type { Selection } from '../query-requests.ts'
-import { type PartType, spanOf } from '../rows/index-keys.ts'
+import { ALL_PART_TYPES, type PartType, spanOf } from '../rows/index-keys.ts'
 import type { StoredPage } from './index-table.ts'
 
-const ORDERED_TYPES: readonly PartType[] = ['number', 'date', 'text']
+const ORDERED_TYPES: readonly PartType[] = ALL_PART_TYPES.filter(
+  (type) => type !== 'null' && type !== 'boolean',
+)
 
 /** Undefined without bounds, and for a bound that is `null` or a boolean. */
 const typeOfBounds = ({ from }: Selection): PartType | undefined =>

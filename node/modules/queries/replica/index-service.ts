@@ -16,7 +16,6 @@
 // - [large-pages-take-turns] Queries read only so many bytes of rows at a time, and a waiting watch holds none.
 
 import { hash } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
 import { encode } from '../../../../checkpoint/records/codec.ts'
 import { reasonOf } from '../../../../checkpoint/store/errors.ts'
 import type { SortedTable } from '../../../../checkpoint/store/sorted-table.ts'
@@ -46,6 +45,7 @@ import {
 } from '../query-requests.ts'
 import { preparedIn, rowsWithKey } from '../rows/held-rows.ts'
 import { chosenHosts, definitionAt } from '../rows/index-hosts.ts'
+import { isSamePlace } from '../rows/index-keys.ts'
 import { type IndexInfo, indexesOf } from '../rows/indexes.ts'
 import { coveredBy } from '../rows/selection.ts'
 import { Arbiter } from '../unique/arbiter.ts'
@@ -513,7 +513,7 @@ export class IndexService {
         )
       // A unique value that changed hands during the pass may show twice, with its old holder's stale row. Read again.
       const isDoubled = info.isUnique && hasDoubles(found)
-      const isTorn = isDoubled && !isDeepStrictEqual(found, before) && tries < 3
+      const isTorn = isDoubled && Buffer.compare(encode(found), encode(before)) !== 0 && tries < 3
       const isIncomplete = isDoubled || whyOld !== '' || hadFailed + failedIn(stored) > 0 // [incomplete-is-said]
       const result = isIncomplete && typeof found === 'object' ? { ...found, incomplete: true } : found
       if (wasWhole && !isTorn) {
@@ -653,5 +653,5 @@ function resultOf(found: StoredPage | number, readMs: number): Pick<QueryAnswer,
 
 function hasDoubles(found: StoredPage | number): boolean {
   const keys = typeof found === 'number' ? [] : found.rows.flatMap((row) => ('key' in row ? [row.key] : []))
-  return keys.some((key, n) => isDeepStrictEqual(key, keys[n + 1]))
+  return keys.some((key, n) => n > 0 && isSamePlace(key, keys[n - 1]))
 }

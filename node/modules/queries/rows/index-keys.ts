@@ -2,8 +2,18 @@
 // a prefix of another, so the keys with some first parts are one range.
 
 import { inspect, types } from 'node:util'
+import { rethrowUnless } from '../../../../checkpoint/expected-errors.ts'
+import { checkUser, UnserialisableValue } from '../../../../checkpoint/records/checked.ts'
+import { tagOf } from '../../../api/durations.ts'
 import { MeshError } from '../../../api/errors.ts'
 import type { KeyPart } from '../../../api/indexes.ts'
+import {
+  ORDINAL_DIGITS,
+  sortableTemporal,
+  TEMPORAL_ORDERS,
+  type TemporalType,
+  temporalIn,
+} from './temporal-parts.ts'
 
 /** Sorts before every part, and ends texts and keys. */
 export const END = '\0'
@@ -23,6 +33,21 @@ export function sortable(key: unknown, what: string): string {
   return text
 }
 
+/**
+ * Like {@link sortable}, for a key that comes from the app. The last release cannot order a Temporal value, so that has to pass
+ * the check of stored values, which refuses it until the mesh is finalized [write-by-mesh-version].
+ */
+export function checkedSortable(key: unknown, what: string): string {
+  const text = sortable(key, what)
+  try {
+    for (const part of partsOf(key)) if (tagOf(part) !== undefined) checkUser(part, what)
+  } catch (cause) {
+    rethrowUnless(cause, UnserialisableValue)
+    throw new MeshError('BAD_INPUT', cause.message, { cause })
+  }
+  return text
+}
+
 function tooLong(text: string, what: string): MeshError<'TOO_LARGE'> {
   const aboutEscapes = text.includes('\x01') ? ' The characters \\0 and \\x01 count twice.' : ''
   return new MeshError(
@@ -31,12 +56,26 @@ function tooLong(text: string, what: string): MeshError<'TOO_LARGE'> {
   )
 }
 
+/** Whether two keys have one place in an index. `isDeepStrictEqual` would take all Temporal values of one type for equal. */
+export const isSamePlace = (a: unknown, b: unknown): boolean => sortable(a, 'a key') === sortable(b, 'a key')
+
 /** The sortable texts of all prefixes of a key, from the empty one to the whole key. */
 export function prefixesOf(key: unknown): readonly string[] {
   const prefixes = ['']
   for (const part of partsOf(key)) prefixes.push(prefixes.at(-1) + sortablePart(part, 'a key'))
   return prefixes
 }
+
+type PartForm = Readonly<Record<'from' | 'to' | 'pattern', string>>
+
+const temporalForms = Object.entries(TEMPORAL_ORDERS).map(([type, { letter }]) => [
+  type,
+  {
+    from: letter,
+    to: String.fromCharCode(letter.charCodeAt(0) + 1),
+    pattern: `${letter}[0-9a-f]{${ORDINAL_DIGITS}}`,
+  },
+])
 
 /** For each type of part: the texts between which its values sort, and the pattern of one value. */
 const PART_TYPES = {
@@ -45,15 +84,17 @@ const PART_TYPES = {
   number: { from: 'd', to: 'e', pattern: 'd.{16}' },
   date: { from: 'e', to: 'f', pattern: 'e.{16}' },
   text: { from: 'f', to: 'g', pattern: `f[^${END}]*${END}` },
+  ...(Object.fromEntries(temporalForms) as Record<TemporalType, PartForm>),
 }
 
 export type PartType = keyof typeof PART_TYPES
+export const ALL_PART_TYPES = Object.keys(PART_TYPES) as readonly PartType[]
 const isPartType = (name: string): name is PartType => Object.hasOwn(PART_TYPES, name)
 
 /** For a part that can be ordered. */
 export function typeOfPart(part: unknown): PartType {
   const text = sortablePart(part, 'a key')
-  return (Object.keys(PART_TYPES) as PartType[]).find((type) => text < PART_TYPES[type].to)!
+  return ALL_PART_TYPES.find((type) => text < PART_TYPES[type].to)!
 }
 
 export const spanOf = (type: PartType): { readonly from: string; readonly to: string } => PART_TYPES[type]
@@ -72,7 +113,7 @@ const PART = new RegExp(
 /** The text of a key's first part. A malformed text counts as one part, so that no text from a peer can make this throw. */
 export const firstPartOf = (text: string): string => text.match(PART)?.[0] ?? text
 
-/** The reverse of {@link sortable}. */
+/** The reverse of {@link sortable}. Of Temporal values that compare as equal, it gives one. */
 export const partsIn = (text: string): readonly KeyPart[] => (text.match(PART) ?? []).map(partIn)
 
 function partIn(text: string): KeyPart {
@@ -80,7 +121,8 @@ function partIn(text: string): KeyPart {
   if (letter === 'a') return null
   if (letter === 'd') return numberIn(value)
   if (letter === 'e') return new Date(numberIn(value))
-  if (letter !== 'f') return letter === 'c'
+  if (letter === 'b' || letter === 'c') return letter === 'c'
+  if (letter !== 'f') return temporalIn(text) as KeyPart
   return value
     .slice(0, -1)
     .split('\x01\x01')
@@ -95,9 +137,11 @@ function sortablePart(part: unknown, what: string): string {
   if (types.isDate(part) && !Number.isNaN(part.getTime())) return `e${sortableNumber(part.getTime())}`
   if (typeof part === 'string')
     return `f${part.toWellFormed().replaceAll('\x01', '\x01\x02').replaceAll(END, '\x01\x01')}${END}`
+  const text = sortableTemporal(part, what)
+  if (text !== undefined) return text
   throw new MeshError(
     'BAD_INPUT',
-    `${what} has ${inspect(part, { depth: -1 })}, which cannot be ordered. Use strings, numbers, dates, booleans and null, or a flat list of them`,
+    `${what} has ${inspect(part, { depth: -1 })}, which cannot be ordered. Use strings, numbers, dates, Temporal values, booleans and null, or a flat list of them`,
   )
 }
 

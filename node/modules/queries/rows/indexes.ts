@@ -12,7 +12,7 @@ import { checkNames } from '../../../api/option-names.ts'
 import { snapshot } from '../../../api/snapshot.ts'
 import type { Declaration } from '../../../kernel/type/known-types.ts'
 import type { TypeInfo } from '../../../kernel/type/type-info.ts'
-import { partsOf, sortable } from './index-keys.ts'
+import { checkedSortable, partsOf } from './index-keys.ts'
 
 /** The most entries of one actor in one index. A change makes them all again at once, which takes some milliseconds. */
 export const MOST_ENTRIES = 10_000
@@ -106,7 +106,7 @@ export function entriesOf({ of, title, isUnique }: IndexInfo, state: object, nam
           'TOO_LARGE',
           `its value has more than ${VALUE_BYTES} bytes. Keep only what a list shows`,
         )
-      const text = sortable(key, 'its key')
+      const text = checkedSortable(key, 'its key')
       if (entries.set(text, [key, value]).size > MOST_ENTRIES) throw tooMany(`${MOST_ENTRIES} entries`)
       bytes += Buffer.byteLength(text) + nameBytes + valueBytes
       if (bytes > ENTRIES_BYTES) throw tooMany(`${ENTRIES_BYTES} bytes`, SMALLER_VALUES)
