@@ -30,10 +30,11 @@ const CANCEL_AGAIN_MS = 50
 export const callCommand: CommandSpec = {
   usage: 'call <actor> <method> [args...]',
   summary: "Call an actor's method and print its result.",
-  details: `<actor> is <type>/<name>; it is created by its first call. Each argument is JSON; a bare word is a string. Put -- before an argument that starts with a dash and is not a number. The result is printed as JSON. Ctrl-C cancels the call.
+  details: `<actor> is <type>/<name>; it is created by its first call. Each argument is JSON, with the tags of "mesh export"; a bare word is a string. Put -- before an argument that starts with a dash and is not a number. The result is printed as JSON. Ctrl-C cancels the call.
 
   mesh call Counter/visits increment 2
   mesh call Basket/42 add '{"sku": "A1", "n": 3}' express
+  mesh call Room/7 book '{"$PlainDate": "2030-01-31"}'
 
 To start a long method, follow it, and stop it at its next checkpoint:
 

@@ -35,15 +35,21 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
 Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing, or in an old version because its migration fails. Alarms, sends, workflows and half-done calls are left behind, and counted on standard error: "mesh backup" takes those too. The tags are:
 
   {"$date": "2030-01-31T00:00:00.000Z"}      a Date
+  {"$Instant": "2030-01-31T00:00:00Z"}       and so for each class of Temporal
+  {"$URL": text}, {"$RegExp": "/a/i"}        a URL, a RegExp
+  {"$Error": {"class": …, "message": …}}     also its name, cause and fields
   {"$bigint": "12"}                          a BigInt
   {"$map": [[key, value]]}                   a Map
   {"$set": [item]}                           a Set
   {"$bytes": base64}, {"$Buffer": base64}    a Uint8Array, a Buffer
+  {"$ArrayBuffer": base64}                   an ArrayBuffer
   {"$Float32Array": [1, 2]}                  another typed array
   {"$number": "NaN"}                         NaN, infinities and -0
   {"$undefined": true}                       undefined, or a hole in an array
   {"$actor": [type, name]}                   a reference
-  {"$$key": value}                           a key of yours that begins with $`,
+  {"$$key": value}                           a key of yours that begins with $
+
+A Temporal value or a RegExp that its text would change, such as a Duration of 1500 milliseconds, has a list of its parts instead.`,
   options: (command) => {
     command
       .option('--after <cursor>', 'only what has changed since the line with this cursor')

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import { expect, onTestFinished, test } from 'vitest'
+import { builtInSamples, comparable } from '../checkpoint/test-support/built-ins.ts'
 import { CLOSE } from '../node/api/close.ts'
 import { Actor, createNode, type NodeOptions, unique } from '../node/index.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
@@ -217,4 +218,40 @@ test('an import stops when the mesh is unavailable, and says how to go on', asyn
     code: 10,
     err: expect.stringContaining('line 1, and goes on if you run it again'),
   })
+})
+
+test("JavaScript's own values go through an export and an import, and are arguments and results of commands", async () => {
+  const { node, mesh } = await stage()
+  const data = builtInSamples()
+  const dataOf = async (name: string) => comparable((await node.actor(Account, name).get()).data)
+  await node.actor(Account, 'ada').set('a@x', data)
+  const { out } = await mesh('export Account')
+  expect((await mesh('export Account/ada')).out).toContain(JSON.stringify(JSON.parse(out).state))
+  await node.actor(Account, 'ada').set('a@x')
+  expect((await mesh('import Account --replace', out)).code).toBe(0)
+  expect(await dataOf('ada')).toEqual(comparable(data))
+
+  const argument = JSON.stringify(JSON.parse(out).state.data).replaceAll(' ', '\\u0020')
+  expect((await mesh(`call Account/bob set b@x ${argument}`)).code).toBe(0)
+  expect(await dataOf('bob')).toEqual(comparable(data))
+  await mesh(`kv put all ${argument}`)
+  expect(comparable((await node.kv.get('all'))?.value)).toEqual(comparable(data))
+  await mesh('actors create Account/cy {"$URL":"a:b"}')
+  expect((await node.actor(Account, 'cy').get()).currency).toEqual(new URL('a:b'))
+  await mesh('call Account/cy set c@x [{"$ref":"#"},{"$$set":1},{"$set":1,"$inc":2}]')
+  expect(await dataOf('cy')).toEqual(comparable([{ $ref: '#' }, { $set: 1 }, { $set: 1, $inc: 2 }]))
+  expect(await mesh('call Account/cy set c@x {"$PlainDate":"2030-02-30"}')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('"2030-01-31"'),
+  })
+
+  const shown = {
+    zoned: String(data.zoned),
+    url: data.url.href,
+    pattern: String(data.pattern),
+    buffer: 'base64:AQID',
+    error: { name: 'RangeError', message: 'too far', cause: { message: 'why' }, at: [[1, [2]]] },
+  }
+  expect(JSON.parse((await mesh('call Account/bob get')).out).data).toMatchObject(shown)
+  expect(JSON.parse((await mesh('actors state Account/bob --json')).out).state.data).toMatchObject(shown)
 })

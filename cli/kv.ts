@@ -29,7 +29,7 @@ export const kvCommand: CommandSpec = {
       usage: 'put <key> <value>',
       summary: 'Set the value of a key.',
       details:
-        'The value is JSON; a bare word is a string. Put -- before a value that starts with a dash and is not a number.',
+        'The value is JSON, with the tags of "mesh export"; a bare word is a string. Put -- before a value that starts with a dash and is not a number.',
       options: (command) => {
         ifVersionOption(command).option(
           '--if-absent',

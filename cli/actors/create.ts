@@ -10,7 +10,7 @@ import { parseActor, parseArgument } from '../helpers/parse.ts'
 export const createCommand: CommandSpec = {
   usage: 'create <actor> [init...]',
   summary: 'Create an actor before its first call.',
-  details: `<actor> is <type>/<name>. The first call creates an actor, too, but not after "mesh actors delete --keep-name". The init arguments go to its constructor; each is JSON, a bare word is a string.
+  details: `<actor> is <type>/<name>. The first call creates an actor, too, but not after "mesh actors delete --keep-name". The init arguments go to its constructor; each is JSON, with the tags of "mesh export", and a bare word is a string.
 
   mesh actors create Counter/visits
   mesh actors create Trainer/big '{"layers":12}'`,

@@ -10,7 +10,7 @@
 // test mesh, and the routes of the control socket (control/routes.ts). Commands import only the types, to start quickly.
 
 import { resolve } from 'node:path'
-import { anything, count, flag, list, number, optional } from '../../checkpoint/shapes.ts'
+import { count, flag, list, number, optional } from '../../checkpoint/shapes.ts'
 import { migrationsIn } from '../../mesh/registry/migrations.ts'
 import type { ActorClass } from '../api/actor.ts'
 import type { MeshNode } from '../api/node.ts'
@@ -164,7 +164,6 @@ export const OF_ANY_PEER = {
   createActor: {
     kind: 'local',
     run: ({ runtime }, type, name, options) => runtime.create(type, name, options),
-    route: ['POST /v1/create', type, name, fields({ init: list(anything) })],
   },
   'admin.actors.import': {
     kind: 'local',

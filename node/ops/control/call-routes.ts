@@ -4,15 +4,16 @@
 //   ssh session, or a dashboard that stops waiting, would end a computation of hours. The cancelled request still gets its answer,
 //   so the client can say what has become of the call.
 
-import { anything, list, optional } from '../../../checkpoint/shapes.ts'
+import { list, optional } from '../../../checkpoint/shapes.ts'
 import { MeshError } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
 import { invokeOf } from '../../kernel/call/ref.ts'
 import { toReadable } from './readable.ts'
 import { route, stream } from './serve.ts'
+import { fromArgument } from './tagged.ts'
 import { filled, positive } from './wire.ts'
 
-const call = { type: filled, name: filled, method: filled, args: list(anything) }
+const call = { type: filled, name: filled, method: filled, args: list(fromArgument) }
 const timeoutMs = optional(positive)
 
 /** `result` is left out if the method returned undefined. */

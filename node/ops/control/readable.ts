@@ -3,6 +3,7 @@
 
 import { types } from 'node:util'
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
+import { builtInOf } from '../../../checkpoint/records/built-ins.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 
 /** Deeper values are printed as `…`, because nobody reads them. */
@@ -15,8 +16,8 @@ type JsonValue =
 
 /**
  * Conversions: bigint → its digits and `n`; Map → object if all keys are strings, else a list of pairs; Set → list;
- * Date → ISO string; bytes → `base64:…`; a large typed array → `[Float32Array of <n> bytes]`;
- * a reference → `[actor <type>/<name>]`; Error → { name, message, code? }; NaN
+ * Date → ISO string; a Temporal value, URL or RegExp → its text; bytes and ArrayBuffer → `base64:…`; a large typed array → `[Float32Array of <n> bytes]`;
+ * a reference → `[actor <type>/<name>]`; Error → { name, message }, its `cause` and its fields, without stacks; NaN
  * and infinities → their names; undefined → null, or left out of an object; functions and symbols → left out; cycles
  * and extreme depth → `…`.
  */
@@ -48,11 +49,25 @@ function objectToReadable(value: object, depth: number, path: ReadonlySet<object
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? 'Invalid Date' : value.toISOString()
   if (types.isTypedArray(value) && value.length > (isBytes(value) ? MOST_ITEMS.bytes : MOST_ITEMS.numbers))
     return `[${value[Symbol.toStringTag]} of ${value.byteLength} bytes]`
+  if (types.isArrayBuffer(value))
+    return value.byteLength > MOST_ITEMS.bytes
+      ? `[ArrayBuffer of ${value.byteLength} bytes]`
+      : inner(new Uint8Array(value))
   if (isBytes(value)) return `base64:${Buffer.from(value).toString('base64')}`
   if (isError(value)) {
-    const code = (value as { code?: unknown }).code
-    return { name: value.name, message: value.message, ...(typeof code === 'string' && { code }) }
+    const { name, message, cause, code, errors } = value as AggregateError & { code?: unknown }
+    return inner({
+      name,
+      message,
+      code,
+      cause,
+      errors,
+      ...Object(value),
+      stack: undefined,
+      remoteStack: undefined,
+    })
   }
+  if (builtInOf(value) !== undefined) return String(value)
   if (value instanceof Set || Array.isArray(value)) return [...value].map(inner)
   const entries = value instanceof Map ? [...value] : Object.entries(value)
   if (!entries.every(([key]) => typeof key === 'string')) return entries.map((pair) => pair.map(inner))

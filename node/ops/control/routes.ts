@@ -41,7 +41,7 @@ import { poolRoutes } from './pool-routes.ts'
 import { toReadable } from './readable.ts'
 import { type AnswerFrom, type RouteHandler, readOrRefuse, route, type SentTo, stream } from './serve.ts'
 import { stateTable } from './state-table.ts'
-import { fromPart, toTagged } from './tagged.ts'
+import { fromArgument, fromPart, toTagged } from './tagged.ts'
 import { fields, filled, positive } from './wire.ts'
 
 type ControlledNode = Omit<MeshNode, 'dashboard'> & {
@@ -100,6 +100,9 @@ export const controlRoutes = (
   ...lineRoutes(node, exportOf),
   ...fileRoutes(sendBackup, copies),
 
+  'POST /v1/create': route({ ...actor, init: list(fromArgument) }, ({ type, name, init }) =>
+    node.createActor(type, name, { init }),
+  ),
   'POST /v1/actors': route(
     { type: optional(filled), prefix: someText, after: optional(filled), limit: optional(positive) },
     (query) => node.admin.actors.list({ ...query, allowPartial: true }),
@@ -220,12 +223,12 @@ export const controlRoutes = (
   'POST /v1/restore-progress': route({ id: filled }, ({ id }) => ({ progress: restores.get(id) })),
 
   'POST /v1/kv/get': route({ key }, async ({ key }) => ({ entry: readable(await node.kv.get(key)) })),
-  'POST /v1/kv/put': route({ key, value: anything }, async ({ key, value }) => ({
+  'POST /v1/kv/put': route({ key, value: fromArgument }, async ({ key, value }) => ({
     version: await node.kv.put(key, value),
   })),
   /** `expected`: null if there must be no such key. */
   'POST /v1/kv/swap': route(
-    { key, expected: nullable(count), value: anything },
+    { key, expected: nullable(count), value: fromArgument },
     async ({ key, expected, value }) => {
       const done = await node.kv.compareAndSet(key, expected ?? undefined, value)
       return done.ok ? done : { ok: false as const, current: readable(done.current) }

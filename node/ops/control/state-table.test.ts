@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { MeshError } from '../../api/errors.ts'
 import type { StatesOf } from '../../api/indexes.ts'
 import { type InternalOptions, ON_COST } from '../../kernel/call/internal-options.ts'
+import { temporal } from '../../ports/temporal.ts'
 import { stateTable } from './state-table.ts'
 
 const TOO_LARGE = Symbol('too large')
@@ -36,6 +37,8 @@ test('each field is a column, also one that only a later state has, or that obje
 })
 
 test.each<[unknown, string | RegExp]>([
+  [temporal().PlainDate.from('2030-01-31'), '2030-01-31'],
+  [[new URL('a:b'), /c/i, new ArrayBuffer(2), new TypeError('d')], '[a:b, /c/i, 2 bytes, TypeError: d]'],
   [{ city: 'Oslo', at: [1n, undefined] }, '{city: "Oslo", at: [1n, undefined]}'],
   [
     new Map<unknown, unknown>([['a', new Set([1])]]).set(2, new Date(0)),

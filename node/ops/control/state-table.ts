@@ -4,7 +4,8 @@
 // read in portions that begin with one, and the table ends early once they have cost enough. Its own size is always small.
 
 import { types } from 'node:util'
-import { isMap, isSet } from '../../../checkpoint/realms.ts'
+import { isError, isMap, isSet } from '../../../checkpoint/realms.ts'
+import { builtInOf } from '../../../checkpoint/records/built-ins.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { hasCode } from '../../api/errors.ts'
 import type { MeshNode } from '../../api/node.ts'
@@ -76,7 +77,17 @@ const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !isSingle(value) && itemsIn(value) === undefined
 
 const isSingle = (value: unknown): boolean =>
-  typeof value !== 'object' || value === null || value instanceof Reference || types.isDate(value)
+  typeof value !== 'object' ||
+  value === null ||
+  value instanceof Reference ||
+  types.isDate(value) ||
+  builtInOf(value) !== undefined
+
+/** For a value that `isSingle`. */
+function textOf(value: unknown): string {
+  if (types.isArrayBuffer(value)) return `${value.byteLength.toLocaleString('en')} bytes`
+  return isError(value) ? `${value.name}: ${value.message}` : String(toReadable(value))
+}
 
 const itemsIn = (value: unknown): number | undefined =>
   Array.isArray(value) || types.isTypedArray(value)
@@ -90,7 +101,7 @@ const cut = (text: string): string =>
 
 /** Such as `ada`, `{city: "Oslo"}` or `5,000 items: [1, 2, …`. */
 function cellOf(value: unknown): string {
-  if (isSingle(value)) return cut(String(toReadable(value)))
+  if (isSingle(value)) return cut(textOf(value))
   let text = ''
   for (const piece of piecesOf(value)) {
     text += piece
@@ -106,7 +117,7 @@ function cellOf(value: unknown): string {
 /** Piece by piece, so that only the beginning of a large value is looked at. */
 function* piecesOf(value: unknown): Generator<string> {
   if (typeof value === 'string') return yield JSON.stringify(cut(value))
-  if (isSingle(value)) return yield String(toReadable(value))
+  if (isSingle(value)) return yield textOf(value)
   if (types.isTypedArray(value)) return yield `${value.byteLength.toLocaleString('en')} bytes`
   const isList = Array.isArray(value) || isSet(value)
   const entries: Iterable<readonly [unknown, unknown]> = isRecord(value)

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { builtInSamples, comparable } from '../../../checkpoint/test-support/built-ins.ts'
 import { parseAround } from './json-bytes.ts'
 import { toTagged } from './tagged.ts'
 import { parseTagged, taggedPieces } from './tagged-pieces.ts'
@@ -14,6 +15,30 @@ const VALUE = {
   wide: BigInt64Array.from(numbers, BigInt),
   empty: [new Uint8Array(), new Int16Array()],
 }
+
+test.each(SIZES)("JavaScript's own values come back equal in pieces of %i bytes", (size) => {
+  const value = { ...builtInSamples(), large: Uint8Array.from(numbers).buffer, none: new ArrayBuffer(0) }
+  const text = [...taggedPieces(value, size)].join('')
+  expect(JSON.parse(text)).toEqual(toTagged(value))
+  expect(comparable(parseTagged(Buffer.from(text), size))).toEqual(comparable(value))
+})
+
+test.each([
+  '{"$Instant":"2030-01-31T23:59:60Z"}',
+  '{"$PlainDate":{"year":2030,"month":2,"day":30}}',
+  '{"$ZonedDateTime":"2030-01-31T15:30+05:00[Europe/Berlin]"}',
+  '{"$Duration":[1]}',
+  '{"$URL":"nowhere"}',
+  '{"$RegExp":"a"}',
+  '{"$RegExp":"/(/"}',
+  '{"$ArrayBuffer":[1]}',
+  '{"$Float16Array":[70000]}',
+  '{"$Error":"a"}',
+  '{"$Error":{"message":"a","code":1}}',
+])('%s is refused with the name of its tag', (json) => {
+  for (const size of [5, 1000])
+    expect(() => parseTagged(Buffer.from(json), size)).toThrow(`a ${json.slice(1, json.indexOf(':'))}`)
+})
 
 test.each(SIZES)('pieces of %i bytes are the same JSON, and are read back', (size) => {
   const json = JSON.parse([...taggedPieces(VALUE, size)].join(''))

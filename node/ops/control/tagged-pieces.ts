@@ -2,7 +2,7 @@
 // containers around them are written and read here. So no text has the whole value, and no list all numbers of a typed array.
 
 import { types } from 'node:util'
-import { isBytes } from '../../../checkpoint/realms.ts'
+import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import { PIECE_BYTES, weigh } from '../../../checkpoint/records/pieces.ts'
 import { type JsonPath, KEY_TWICE, NOT_JSON, UnfitJson } from '../../api/read-json.ts'
@@ -18,6 +18,7 @@ import {
 } from './json-bytes.ts'
 import {
   BINARY_TAGS,
+  contentOfError,
   escapedKey,
   fromMembers,
   fromPart,
@@ -43,6 +44,9 @@ export function* taggedPieces(value: unknown, size = PIECE_BYTES): Pieces {
   else if (types.isSet(value)) yield* between('{"$set":[', listOf(value), ']}')
   else if (isBytes(value))
     yield* between(`{"$${Buffer.isBuffer(value) ? 'Buffer' : 'bytes'}":"`, slicesOfBase64(value, size), '"}')
+  else if (types.isArrayBuffer(value))
+    yield* between('{"$ArrayBuffer":"', slicesOfBase64(new Uint8Array(value), size), '"}')
+  else if (isError(value)) yield* between('{"$Error":', taggedPieces(contentOfError(value), size), '}')
   else if (types.isTypedArray(value))
     yield* between(`{"$${value[Symbol.toStringTag]}":[`, listOf(value), ']}')
   else if (typeof value === 'object' && value !== null && isPlain(value))
@@ -172,8 +176,12 @@ const objectOf = (members: Buffer): object => within([], () => parseJson(members
 
 /** Makes a typed array of each part of `content`, and joins those. Undefined if `content` cannot be cut. */
 function parseBinary(tag: string, content: Buffer, size: number): unknown {
+  if (tag === '$ArrayBuffer' && !isPlainText(content)) return undefined
   const parts: NodeJS.TypedArray[] = []
-  const add = (part: unknown): number => parts.push(fromTagged({ [tag]: part }) as NodeJS.TypedArray)
+  const add = (part: unknown): number => {
+    const array = fromTagged({ [tag]: part }) as NodeJS.TypedArray | ArrayBuffer
+    return parts.push(types.isArrayBuffer(array) ? new Uint8Array(array) : array)
+  }
   const itemsOf = ({ json }: JsonRun): unknown => within([tag], () => parseJson(json, '[]'))
   if (isList(content)) for (const run of runsIn(content, size)) inRun(run, 1, () => add(itemsOf(run)))
   // Padding before the end would pass at the end of a part.
@@ -188,6 +196,7 @@ function parseBinary(tag: string, content: Buffer, size: number): unknown {
     whole.set(new Uint8Array(buffer, byteOffset, byteLength), at)
     at += byteLength
   }
+  if (tag === '$ArrayBuffer') return whole.buffer
   return Buffer.isBuffer(first)
     ? Buffer.from(whole.buffer)
     : Reflect.construct(first.constructor, [whole.buffer])

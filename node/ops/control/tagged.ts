@@ -1,14 +1,21 @@
 // JSON for programs. Unlike readable.ts it loses nothing: what JSON lacks is an object with one key that begins with `$`,
 // as in MongoDB's Extended JSON. The rest stays plain, so that `jq` and databases can read it.
 
-import { types } from 'node:util'
+import { isDeepStrictEqual, types } from 'node:util'
 import { TYPED_ARRAYS } from '../../../checkpoint/cbor.ts'
 import { NoValue } from '../../../checkpoint/cbor-reader.ts'
-import { rethrowUnless } from '../../../checkpoint/expected-errors.ts'
+import { type ErrorKind, rethrowUnless } from '../../../checkpoint/expected-errors.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
+import {
+  ARRAY_BUFFER,
+  type BuiltIn,
+  builtInNamed,
+  builtInOf,
+  ERROR,
+} from '../../../checkpoint/records/built-ins.ts'
 import { contentOf, Reference, referentOf } from '../../../checkpoint/records/reference.ts'
 import { digitsOf, type JsonPath, UnfitJson } from '../../api/read-json.ts'
-import { type Instant, temporal } from '../../ports/temporal.ts'
+import { type Instant, temporal, type ZonedDateTime } from '../../ports/temporal.ts'
 
 /** For any value that a state can have. docs/reference/cli.md lists the tags. */
 export function toTagged(value: unknown): unknown {
@@ -25,7 +32,51 @@ export function toTagged(value: unknown): unknown {
   if (Buffer.isBuffer(value)) return { $Buffer: value.toString('base64') }
   if (isBytes(value)) return { $bytes: Buffer.from(value).toString('base64') }
   if (types.isTypedArray(value)) return { [`$${value[Symbol.toStringTag]}`]: toTagged([...value]) }
+  const kind = builtInOf(value)
+  if (kind !== undefined) return { [tagOf(kind.name)]: toTagged(contentOfBuiltIn(kind, value)) }
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [escapedKey(key), toTagged(item)]))
+}
+
+const tagOf = (name: string): string => `$${name.replace('Temporal.', '')}`
+
+/** The kinds of built-ins.ts that are written as a text, each with an example. */
+const EXAMPLES = {
+  'Temporal.Instant': '2030-01-31T14:30:00Z',
+  'Temporal.ZonedDateTime': '2030-01-31T15:30:00+01:00[Europe/Berlin]',
+  'Temporal.PlainDateTime': '2030-01-31T14:30:00',
+  'Temporal.PlainDate': '2030-01-31',
+  'Temporal.PlainTime': '14:30:00',
+  'Temporal.PlainYearMonth': '2030-01',
+  'Temporal.PlainMonthDay': '01-31',
+  'Temporal.Duration': 'PT1H30M',
+  URL: 'https://example.com/',
+  RegExp: '/pattern/i',
+}
+
+/** A value is its usual text. Where that would come back changed, as 1500 milliseconds do, it is the list of its data. */
+function contentOfBuiltIn(kind: BuiltIn, value: object): unknown {
+  if (kind === ERROR) return contentOfError(value as Error)
+  if (kind === ARRAY_BUFFER) return Buffer.from(value as ArrayBuffer).toString('base64')
+  const text = String(value)
+  // In UTC, because a reader with other rules for the zone would refuse the offset.
+  if (kind.name === 'Temporal.ZonedDateTime')
+    return `${(value as ZonedDateTime).toInstant()}${text.slice(text.indexOf('['))}`
+  const data = kind.toData(value)
+  const again = ofText(kind, text)
+  return again !== undefined && isDeepStrictEqual(kind.toData(again), data) ? text : data
+}
+
+/** `class` is the built-in one, and `fields` are the enumerable members. The others, such as `cause`, stand beside them. */
+export function contentOfError(error: Error): object {
+  const [type, name, message, hidden, fields] = ERROR.toData(error)
+  const hasFields = Object.keys(fields as object).length > 0
+  return {
+    class: type,
+    ...(name !== type && { name }),
+    message,
+    ...(hidden as object),
+    ...(hasFields && { fields }),
+  }
 }
 
 export const escapedKey = (key: string): string => (key.startsWith('$') ? `$${key}` : key)
@@ -67,6 +118,36 @@ function instantIn(text: string): Instant | undefined {
   }
 }
 
+/** Undefined if `make` refuses what it is given. */
+function madeBy(make: () => object, ...refusals: readonly ErrorKind[]): object | undefined {
+  try {
+    return make()
+  } catch (error) {
+    rethrowUnless(error, ...refusals)
+    return undefined
+  }
+}
+
+const ofData = (kind: BuiltIn, data: readonly unknown[]): object | undefined =>
+  madeBy(() => kind.fromData(data, temporal), RangeError, SyntaxError, TypeError)
+
+/** Undefined if `text` is no value of this kind. */
+function ofText(kind: BuiltIn, text: string): object | undefined {
+  if (kind.name === 'URL') return ofData(kind, [text])
+  if (kind.name === 'RegExp') return ofData(kind, [...(/^\/(.+)\/([a-z]*)$/s.exec(text)?.slice(1) ?? []), 0])
+  if (/:\d\d:60/.test(text)) return undefined // Temporal makes 59 of a leap second.
+  const Class = Reflect.get(temporal(/u-ca=([\w-]+)/.exec(text)?.[1]), kind.name.slice('Temporal.'.length))
+  return madeBy(() => Class.from(text), RangeError)
+}
+
+function errorIn(content: unknown): object {
+  const { class: type = 'Error', name = type, message, fields = {}, ...hidden } = Object(content)
+  return (
+    ofData(ERROR, [type, name, message, hidden, fields]) ??
+    expected('{"$Error":{"class":"TypeError","message":"…","fields":{"code":"…"}}}')
+  )
+}
+
 /** `collection` was made of `keys`, and has dropped those that came twice. */
 function whole<Collection extends { readonly size: number }>(
   collection: Collection,
@@ -98,7 +179,7 @@ function typedArrayIn(TypedArray: new (buffer: ArrayBuffer) => ArrayBufferView, 
   if (!Array.isArray(items)) return expected('a list of numbers')
   const array: (number | bigint)[] = Reflect.construct(TypedArray, [items.length])
   const isWide = TypedArray.name.startsWith('Big')
-  const isRounding = TypedArray.name === 'Float32Array'
+  const isRounding = TypedArray.name === 'Float32Array' || TypedArray.name === 'Float16Array'
   for (let at = 0; at < items.length; at++) {
     const item = items[at]
     if (typeof item !== (isWide ? 'bigint' : 'number'))
@@ -137,7 +218,17 @@ const TAGS = new Map<string, (content: unknown) => unknown>([
   ['$actor', referenceIn],
   ['$Buffer', bytesIn],
   ['$bytes', (text) => new Uint8Array(bytesIn(text))],
+  ['$ArrayBuffer', (text) => new Uint8Array(bytesIn(text)).buffer],
+  ['$Error', errorIn],
 ])
+for (const [name, example] of Object.entries(EXAMPLES))
+  TAGS.set(tagOf(name), (content) => {
+    const kind = builtInNamed(name)!
+    const value = isText(content)
+      ? ofText(kind, content)
+      : ofData(kind, Array.isArray(content) ? content : [])
+    return value ?? expected(`a valid one, as "${example}"`)
+  })
 for (const TypedArray of TYPED_ARRAYS.values())
   TAGS.set(`$${TypedArray.name}`, (items) => typedArrayIn(TypedArray, items))
 
@@ -145,6 +236,7 @@ for (const TypedArray of TYPED_ARRAYS.values())
 export const BINARY_TAGS: ReadonlySet<string> = new Set([
   '$Buffer',
   '$bytes',
+  '$ArrayBuffer',
   ...TYPED_ARRAYS.values().map(({ name }) => `$${name}`),
 ])
 
@@ -161,6 +253,18 @@ export function fromTagged(json: unknown): unknown {
   if (typeof json !== 'object' || json === null) return json
   if (Array.isArray(json)) return json.map(fromPart)
   return fromMembers(Object.entries(json).map(([key, item]) => [key, fromPart(item, key)]))
+}
+
+/**
+ * The same for an argument that a person has typed. Only an object whose one key is a tag, or an escaped tag, is read as tagged
+ * JSON. So other keys that begin with `$`, as in a JSON Schema, need no escape.
+ */
+export function fromArgument(json: unknown): unknown {
+  if (typeof json !== 'object' || json === null) return json
+  if (Array.isArray(json)) return json.map(fromArgument)
+  const members = Object.entries(json)
+  if (members.length === 1 && TAGS.has(members[0]![0].replace(/^\$+/, '$'))) return fromTagged(json)
+  return Object.fromEntries(members.map(([key, item]) => [key, fromArgument(item)]))
 }
 
 /** The same for the item or member `step` of a value. */

@@ -4,11 +4,15 @@
 import { unflatten } from 'devalue'
 import { COLLIDING, collide } from '../../../checkpoint/collisions.ts'
 import { type ErrorKind, rethrowUnless } from '../../../checkpoint/expected-errors.ts'
+import { builtInNamed, builtInOf } from '../../../checkpoint/records/built-ins.ts'
 import { numberRange } from '../../../checkpoint/records/call-table.ts'
+import { isPlain } from '../../../checkpoint/records/patches.ts'
 import { count, object, optional, text, variants, WrongShape, where } from '../../../checkpoint/shapes.ts'
+import { temporal } from '../../../checkpoint/temporal.ts'
 import { decoderFor } from '../../../checkpoint/text.ts'
 import { readJson, UnfitJson } from '../../api/read-json.ts'
 import type { CallSession } from '../../kernel/call/internal-options.ts'
+import { isObject } from '../../kernel/draft/diff.ts'
 import { hasHeapFor } from '../../ports/heap.ts'
 import { gatewayFull, RequestRefused } from './problems.ts'
 import { type ClientMessage, MAX_LINE, SESSION_HEADER, SESSION_ID } from './protocol.ts'
@@ -25,13 +29,19 @@ const MOST_PER_CHARACTER = 24
 const MOST_PER_MARK = 96
 /** The most BigInts, and digits of each. Long ones are slow to read, and many with one hash make a Set slow. */
 export const MAX_BIG = 1000
+/** The characters of all RegExps of a value. They are made before a schema sees them, and one `\p{RGI_Emoji}` takes milliseconds. */
+const MAX_PATTERNS = 256
+/** The characters of a URL. The time for its host name grows with the square of their number. */
+const MAX_URL = 16_384
 /** What devalue may build: only what the mesh can store. */
-const TAGS = /^(Date|Map|Set|BigInt|null|ArrayBuffer|(?!Float16)\w+Array)$/
+const TAGS = /^(Date|Map|Set|BigInt|null|ArrayBuffer|\w+Array|BuiltIn)$/
 /** How devalue begins a list with many holes. */
 const SPARSE = -7
 /** About the memory of a value, and of an empty place in an object with numbers as keys. */
 const VALUE_BYTES = 16
 const SLOT_BYTES = 12
+/** About the memory of a Temporal value, a URL, a RegExp, an ArrayBuffer or an error, without its data. */
+const BUILT_IN_BYTES = 256
 /** Beyond this key, or after such a gap, V8 wastes no slots. */
 const MAX_SLOT = 5000
 const MAX_GAP = 1040
@@ -96,6 +106,7 @@ export function decodeValue(
           attempt(() => JSON.parse(body), NOT_DEVALUE, SyntaxError),
           contents,
           maxSlots,
+          maxBytes,
         )
   const bytes = checkPlain(value, contents, { maxValues, maxBytes, maxSlots })
   return { value, bytes: Math.max(bytes, body.length) }
@@ -131,7 +142,7 @@ function slotsOf(keys: readonly unknown[]): number {
 const tooSparse = (): RequestRefused =>
   new RequestRefused('TOO_LARGE', 'Too many objects have numbers as keys. Use Maps, or lists of pairs.')
 
-function ofTable(table: unknown, contents: CollectionContents, maxSlots: number): unknown {
+function ofTable(table: unknown, contents: CollectionContents, maxSlots: number, maxBytes: number): unknown {
   let [bigInts, slots] = [0, 0]
   for (const row of Array.isArray(table) ? table : []) {
     if (typeof row !== 'object' || row === null) continue
@@ -140,7 +151,12 @@ function ofTable(table: unknown, contents: CollectionContents, maxSlots: number)
     if (!Array.isArray(row)) continue
     if (row[0] === SPARSE) throw bad('A list has holes.')
     if (typeof row[0] !== 'string') continue
-    if (!TAGS.test(row[0])) throw bad('Send only plain data, Map, Set, Date, BigInt and typed arrays.')
+    if (!TAGS.test(row[0]))
+      throw bad(
+        'Send only what a state can hold. A Temporal value, a URL or a RegExp needs the client of actor-mesh 0.8 or later.',
+      )
+    // devalue would take a row in the place of the index, and this loop would not have seen that row.
+    if (row[0] === 'BuiltIn' && typeof row[1] !== 'number') throw bad(NOT_DEVALUE)
     if (row[0] === 'BigInt' && typeof row[1] === 'object') throw bad(NOT_DEVALUE)
     if (row[0] === 'BigInt' && (++bigInts > MAX_BIG || String(row[1]).length > MAX_BIG))
       throw new RequestRefused('TOO_LARGE', `Send at most ${MAX_BIG} BigInts, of at most ${MAX_BIG} digits.`)
@@ -150,10 +166,32 @@ function ofTable(table: unknown, contents: CollectionContents, maxSlots: number)
     else contents.set(collection, items)
   }
   try {
-    return unflatten(table as unknown[], undefined, { operations: { addValue: add, addEntry: add } })
+    const revivers = { BuiltIn: builtInReader(maxBytes) }
+    return unflatten(table as unknown[], revivers, { operations: { addValue: add, addEntry: add } })
   } catch (error) {
+    if (error instanceof RequestRefused) throw error
     // devalue recurses until the stack ends. Its other refusals share no class.
     throw error instanceof RangeError ? tooDeep() : bad(NOT_DEVALUE)
+  }
+}
+
+/** Makes the built-ins of one value. Many of them can share their data, so the work for each one counts before it is done. */
+function builtInReader(maxBytes: number): (row: unknown) => object {
+  let bytes = 0
+  let patterns = 0
+  return (row) => {
+    const [name, ...data] = Array.isArray(row) ? row : []
+    const kind = builtInNamed(name)
+    if (kind === undefined) throw bad(NOT_DEVALUE)
+    for (const item of data)
+      bytes += sizeOf(item) + (isObject(item) && isPlain(item) ? Object.keys(item).length : 0)
+    if (bytes > maxBytes) throw tooLarge(maxBytes)
+    if (name === 'URL' && typeof data[0] === 'string') checkLength('A URL', data[0], MAX_URL)
+    if (name === 'RegExp') patterns += sizeOf(data[0])
+    if (patterns > MAX_PATTERNS)
+      throw new RequestRefused('TOO_LARGE', `Send RegExps of fewer than ${MAX_PATTERNS} characters in all.`)
+    const make = () => kind.fromData(data, temporal)
+    return attempt(make, `This is no valid ${kind.name}.`, RangeError, SyntaxError, TypeError)
   }
 }
 
@@ -164,13 +202,13 @@ function checkPlain(
   { maxValues, maxBytes, maxSlots }: Record<'maxValues' | 'maxBytes' | 'maxSlots', number>,
 ): number {
   let [values, bytes, slots] = [0, 0, 0]
+  let builtIns = 0
   const visit = (value: unknown, depth: number): void => {
     bytes += sizeOf(value)
     if (depth > MAX_DEPTH) throw tooDeep()
     if (bytes > maxBytes) throw tooLarge(maxBytes)
     if (++values > maxValues) throw new RequestRefused('TOO_LARGE', 'A value repeats its parts too often.')
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return
-    if (value instanceof ArrayBuffer) throw bad('Send a Uint8Array in place of an ArrayBuffer.')
     if (Object.hasOwn(value, '__proto__')) throw protoKey()
     if (Array.isArray(value)) {
       for (let at = 0; at < value.length; at++) {
@@ -181,6 +219,9 @@ function checkPlain(
       const items = contents.get(value) ?? []
       for (const item of items) visit(item, depth + 1)
       if (value.size === 0) fill(value, items)
+    } else if (builtInOf(value) !== undefined) {
+      builtIns++
+      for (const item of builtInOf(value)!.toData(value)) visit(item, depth + 1)
     } else {
       const keys = Object.keys(value)
       slots += slotsOf(keys)
@@ -192,7 +233,7 @@ function checkPlain(
     }
   }
   visit(root, 0)
-  return bytes + values * VALUE_BYTES + slots * SLOT_BYTES
+  return bytes + values * VALUE_BYTES + slots * SLOT_BYTES + builtIns * BUILT_IN_BYTES
 }
 
 function sizeOf(value: unknown): number {
@@ -208,7 +249,11 @@ const isBoolean = where<boolean>((value) => typeof value === 'boolean', 'true or
 const closeCode = where<number>((value) => count(value) >= 1000 && count(value) <= 4999, 'a close code')
 
 const readMessage = variants<ClientMessage, 'kind'>('kind', {
-  hello: { session: matching(SESSION_ID), token: optional(matching(/^[ -~\xa0-\xff]*$/)) },
+  hello: {
+    session: matching(SESSION_ID),
+    token: optional(matching(/^[ -~\xa0-\xff]*$/)),
+    readsBuiltIns: optional(isBoolean),
+  },
   call: {
     ...ofActor,
     n: count,

@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto'
 import { types } from 'node:util'
-import { isBytes } from '../../../checkpoint/realms.ts'
+import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { weightOf } from '../../../checkpoint/records/weight.ts'
@@ -11,7 +11,8 @@ import { heapFull } from '../../kernel/call/answer-weight.ts'
 import { difference, isObject } from '../../kernel/draft/diff.ts'
 import { hasHeapFor } from '../../ports/heap.ts'
 import type { Encoding } from './decode.ts'
-import { encodeBody } from './protocol.ts'
+import { RequestRefused } from './problems.ts'
+import { encodeBody, shownOfError } from './protocol.ts'
 
 /** A value of up to this size is encoded without a look at the heap. */
 const SMALL_BYTES = 64 * 1024
@@ -31,14 +32,32 @@ export function encodeAnswer(value: unknown, encoding: Encoding): string {
   return encodeValue(value, encoding)
 }
 
-/** JSON.stringify alone would turn a Map into `{}`, and throw at a BigInt. */
+/** JSON.stringify alone would turn a Map into `{}`, and throw at a BigInt. A Temporal value and a URL have their `toJSON`. */
 function forJson(this: Readonly<Record<string, unknown>>, key: string, converted: unknown): unknown {
   const value = this[key] // before its `toJSON`
   if (!isObject(value)) return typeof value === 'bigint' ? String(value) : value
+  if (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype) return converted
   if (value instanceof Reference)
     throw new TypeError('a client cannot use a reference to an actor: give it the name')
   if (isBytes(value)) return Buffer.from(value).toString('base64')
-  return types.isMap(value) || types.isSet(value) || types.isTypedArray(value) ? [...value] : converted
+  if (types.isMap(value) || types.isSet(value) || types.isTypedArray(value)) return [...value]
+  if (types.isArrayBuffer(value)) return Buffer.from(value).toString('base64')
+  if (types.isRegExp(value)) return String(value)
+  if (!isError(value)) return converted
+  const [, name, message, hidden, own] = shownOfError(value) // [errors-show-no-server]
+  return { name, message, ...hidden, ...own }
+}
+
+/** The start of a row of devalue with such a tag. It occurs in no string, because the quotes in those are escaped. */
+const BUILT_IN_ROW = /[[,]\["(?:BuiltIn|Float16Array)",/
+
+/** Returns `body`, or throws if a client without `readsBuiltIns` cannot read it [unreadable-value-fails-alone]. */
+export function forOldClient(body: string): string {
+  if (!BUILT_IN_ROW.test(body)) return body
+  throw new RequestRefused(
+    'PAGE_OUTDATED',
+    'This page cannot read a Temporal value, a URL, a RegExp, an ArrayBuffer, a Float16Array or an error. Reload it: it needs the client of actor-mesh 0.8 or later.',
+  )
 }
 
 type State = WatchState<unknown>
