@@ -20,12 +20,13 @@ export const BUILD_OPTIONS = {
 
 export const AS_WRITTEN = { keepNames: true, minify: false, minifyInternalExports: false } as const
 
-/** A few lines each, without effects or imports of our other files. So many entries need them that each would get a chunk of its own. */
+/** A few lines each, without effects or imports beyond this list. So many entries need them that each would get a chunk of its own. */
 const TINY = [
   'checkpoint/archive/in-parallel.ts',
   'checkpoint/expected-errors.ts',
   'checkpoint/key-text.ts',
   'checkpoint/realms.ts',
+  'checkpoint/temporal.ts',
   'mesh/generation.ts',
   'node/api/as-server.ts',
   'node/api/before-leave.ts',
@@ -34,6 +35,7 @@ const TINY = [
   'node/net/host-port.ts',
   'node/ops/observe/printable.ts',
   'node/ports/console.ts',
+  'node/ports/temporal.ts',
 ]
 
 /** Like `TINY`, but browsers load these too. */
