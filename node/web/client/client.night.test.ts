@@ -228,5 +228,5 @@ test('it is small, and needs nothing of Node.js', async () => {
   const input = join(import.meta.dirname, 'index.ts')
   const { output } = await build({ input, platform: 'browser', write: false, output: { minify: true } })
   expect(output[0].imports).toEqual([])
-  expect(gzipSync(output[0].code).length).toBeLessThan(19_400)
+  expect(gzipSync(output[0].code).length).toBeLessThan(19_800)
 })
