@@ -13,7 +13,7 @@ export class Board extends Actor<Stored> {
   protected override onActivate() {
     this.#room = new TLSocketRoom({ storage: new InMemorySyncStorage({ snapshot: this.#stored() }) })
     this.context.lifetime.addEventListener('abort', () => this.#room.close())
-    this.state.schema = this.#room.getCurrentSnapshot().schema // tldraw has migrated the records to its version.
+    this.state.schema = snapshot(this.#room.getCurrentSnapshot().schema) // tldraw has migrated the records to its version.
     this.#store()
   }
 
@@ -41,7 +41,7 @@ export class Board extends Actor<Stored> {
     const { result, documentClock } = this.#room.storage.transaction((room) =>
       room.getChangesSince(this.state.clock),
     )
-    Object.assign(this.state.records, result?.diff.puts)
+    Object.assign(this.state.records, snapshot(result?.diff.puts)) // The room keeps its own records.
     for (const id of result?.diff.deletes ?? []) delete this.state.records[id]
     this.state.clock = documentClock
   }

@@ -41,16 +41,14 @@ test.each([
   const shared = () => (({}) as Counts)[poll]![choice]
   const before = shared()
   await expect(board.vote(poll, choice)).rejects.toThrow()
-  if (poll !== 'constructor')
-    await expect(board.count('new', poll, choice)).rejects.toThrow(/use a Map|__proto__/)
+  await expect(board.count('new', poll, choice)).rejects.toThrow(/use a Map|__proto__/)
   expect(shared()).toBe(before)
 })
 
-test('constructor is a key like any other, in new objects and in stored ones', async () => {
-  for (const count of [1, 2])
-    expect(JSON.stringify(await board.count('constructor', 'constructor', 'constructor'))).toBe(
-      `{"constructor":{"constructor":${count}}}`,
-    )
+test('a count under an inherited key fails, in new objects and in stored ones', async () => {
+  await expect(board.count('hall', 'lunch', 'constructor')).rejects.toThrow('was read before it was set')
+  await board.count('hall', 'lunch', 'soup')
+  await expect(board.count('hall', 'lunch', 'constructor')).rejects.toThrow('was read before it was set')
 })
 
 test('what a library adds to built-in objects later stays, and fails no call', async ({ onTestFinished }) => {

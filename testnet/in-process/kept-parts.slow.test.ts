@@ -295,16 +295,16 @@ test.each<[string, () => object, (kept: never) => unknown]>([
   ['a list', () => [], (kept: number[]) => kept.push(1)],
   ['a Map', () => new Map(), (kept: Map<number, number>) => kept.set(1, 1)],
   ['a Set', () => new Set(), (kept: Set<number>) => kept.add(1)],
-])('[stored-object-is-frozen] %s that a method stores and keeps refuses changes', async (_, make, change) => {
+])('[stored-object-is-frozen] %s that a method stores and keeps out of sight refuses changes', async (_, make, change) => {
+  let kept = {}
   class Keeper extends Actor {
     override state = { stored: {} as object }
-    #kept = {}
     store(isCopy: boolean) {
-      this.#kept = make()
-      this.state.stored = isCopy ? snapshot(this.#kept) : this.#kept
+      kept = make()
+      this.state.stored = isCopy ? snapshot(kept) : kept
     }
     change(isThroughState = false) {
-      change((isThroughState ? this.state.stored : this.#kept) as never)
+      change((isThroughState ? this.state.stored : kept) as never)
     }
   }
   const keeper = await actorOf(Keeper)

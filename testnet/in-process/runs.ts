@@ -5,6 +5,7 @@ import type { Invocation, MethodOutcome } from '../../node/kernel/execute/execut
 import { LocalExecutor, type LocalExecutorInit } from '../../node/kernel/execute/local-executor.ts'
 import { isReserved } from '../../node/kernel/type/reserved.ts'
 import { WatchReading } from '../../node/modules/watches/index.ts'
+import { privateFields } from './private-fields.ts'
 
 /** A method or a hook that has not returned. */
 export interface UnfinishedRun {
@@ -47,7 +48,7 @@ class ReportingExecutor extends LocalExecutor {
 
   constructor(init: LocalExecutorInit, runs: Runs) {
     runs.stirred()
-    super(init)
+    super({ ...init, privateFields })
     this.#runs = runs
   }
 

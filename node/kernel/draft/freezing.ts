@@ -96,5 +96,12 @@ export const isData = (value: unknown): value is object =>
 /** The engine's errors for a write to a frozen object have no code. */
 const REFUSED_WRITE = /^Cannot (assign to read only|add|define|redefine|delete) property /
 
-export const isRefusedWrite = (error: unknown): error is Error =>
-  isError(error) && nameOf(error) === 'TypeError' && REFUSED_WRITE.test(textIn(error, 'message'))
+const REFUSED_BY_PROXY = /^'(set|deleteProperty|defineProperty)' on proxy: trap returned falsish /
+
+const isTypeError = (error: unknown, message: RegExp): error is Error =>
+  isError(error) && nameOf(error) === 'TypeError' && message.test(textIn(error, 'message'))
+
+export const isRefusedWrite = (error: unknown): error is Error => isTypeError(error, REFUSED_WRITE)
+
+/** Like {@link isRefusedWrite}, for a frozen view. */
+export const isRefusedByView = (error: unknown): error is Error => isTypeError(error, REFUSED_BY_PROXY)

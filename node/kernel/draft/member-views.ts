@@ -30,6 +30,10 @@ export class MemberViews {
     }
   }
 
+  values(): readonly unknown[] {
+    return [this.#first, ...(this.#others?.values() ?? [])]
+  }
+
   delete(key: unknown): void {
     if (this.#isFirst(key)) this.#first = undefined
     else this.#others?.delete(key)

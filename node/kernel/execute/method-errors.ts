@@ -6,7 +6,7 @@ import { MeshError } from '../../api/errors.ts'
 import { unfitValue } from '../../api/unfit-values.ts'
 import { defaultLimits } from '../../limits/runtime-limits.ts'
 import { VIEW_NAME } from '../draft/draft-part.ts'
-import { isRefusedWrite } from '../draft/freezing.ts'
+import { isRefusedByView, isRefusedWrite } from '../draft/freezing.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -18,6 +18,9 @@ export function refuseChange(info: TypeInfo, method: string, patches: Bytes | un
   )
 }
 
+const KEEP_ITS_DATA =
+  '. Store the data of the instance, and make the instance in a getter of the actor: get game() { return new Game(this.state.board) }'
+
 /** Replaces a low-level error of the engine or the encoder by one that names the method and says what to do. */
 export function explain(info: TypeInfo, method: string, error: unknown): unknown {
   if (isA(error, DOMException) && error.name === 'DataCloneError' && error.message.includes(VIEW_NAME))
@@ -27,12 +30,15 @@ export function explain(info: TypeInfo, method: string, error: unknown): unknown
     )
   if (isRefusedWrite(error))
     return Object.assign(changedFrozen(`${info.name}.${method}: ${error.message}`), { cause: error })
+  if (isRefusedByView(error))
+    return Object.assign(changedFrozenView(`${info.name}.${method}: ${error.message}`), { cause: error })
   if (isA(error, OversizedValue)) return tooLarge('result', error.bytes, defaultLimits.maxBytes)
   if (!isA(error, UnserialisableValue)) return error
+  const advice = error.what.startsWith('an instance of') ? KEEP_ITS_DATA : ''
   return unfitValue(
     error,
     `${info.name}.${method}: `,
-    ", which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)",
+    `, which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)${advice}`,
   )
 }
 
@@ -41,6 +47,12 @@ export const changedFrozen = (what: string): Error =>
   new MeshError(
     'BAD_STATE_CHANGE',
     `${what}. If a constructor or an earlier call has put the object into the state, it is frozen, because nothing would store its changes. Reach it through this.state in each call, for example with a getter of the class. If you mean a copy, as of a constant, store snapshot(value) from actor-mesh`,
+  )
+
+const changedFrozenView = (what: string): Error =>
+  new MeshError(
+    'BAD_STATE_CHANGE',
+    `${what}. If the object is a part of the state, this call has frozen it, as immer's produce does. Make the change before that, or replace the object by a changed snapshot(value) from actor-mesh`,
   )
 
 /** For a checkpoint that names a read, a transaction or a hook. `method` is undefined for a function that is no method. */

@@ -53,7 +53,7 @@ export const { value } = fc.letrec<{ value: unknown }>((tie) => ({
 
 export const state = fc.record({ a: value, b: value, c: value }, { noNullPrototype: true })
 
-const step = fc.record({
+export const step = fc.record({
   on: fc.nat(),
   does: fc.nat(),
   other: fc.nat(),

@@ -8,7 +8,7 @@ import { type ActorKey, nameOfActor } from '../../../../mesh/ids.ts'
 import { hash53 } from '../../../../mesh/placement/hash.ts'
 import type { Attribution } from '../../../api/running-call.ts'
 import { runAppCode } from '../../../kernel/call/app-code.ts'
-import { viewOf } from '../../../kernel/draft/draft.ts'
+import { withViewOf } from '../../../kernel/draft/draft.ts'
 import type { Footprint } from '../../../kernel/draft/footprint.ts'
 import type { Shapes } from '../../../kernel/execute/shapes.ts'
 import { type Entries, entriesOf, type IndexInfo } from './indexes.ts'
@@ -22,7 +22,7 @@ export function entriesIn(
   reads?: Footprint,
 ): Entries | Error {
   try {
-    return runAppCode(by, () => entriesOf(index, viewOf(state, reads), name))
+    return runAppCode(by, () => withViewOf(state, (view) => entriesOf(index, view, name), reads))
   } catch (error) {
     return error as Error
   }
