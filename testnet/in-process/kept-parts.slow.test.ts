@@ -295,28 +295,31 @@ test.each<[string, () => object, (kept: never) => unknown]>([
   ['a list', () => [], (kept: number[]) => kept.push(1)],
   ['a Map', () => new Map(), (kept: Map<number, number>) => kept.set(1, 1)],
   ['a Set', () => new Set(), (kept: Set<number>) => kept.add(1)],
-])('[stored-object-is-frozen] %s that a method stores and keeps out of sight refuses changes', async (_, make, change) => {
-  let kept = {}
-  class Keeper extends Actor {
-    override state = { stored: {} as object }
-    store(isCopy: boolean) {
-      kept = make()
-      this.state.stored = isCopy ? snapshot(kept) : kept
+])(
+  '[stored-object-is-frozen] %s that a method stores and keeps out of sight refuses changes',
+  async (_, make, change) => {
+    let kept = {}
+    class Keeper extends Actor {
+      override state = { stored: {} as object }
+      store(isCopy: boolean) {
+        kept = make()
+        this.state.stored = isCopy ? snapshot(kept) : kept
+      }
+      change(isThroughState = false) {
+        change((isThroughState ? this.state.stored : kept) as never)
+      }
     }
-    change(isThroughState = false) {
-      change((isThroughState ? this.state.stored : kept) as never)
-    }
-  }
-  const keeper = await actorOf(Keeper)
-  await keeper.store(false)
-  await expect(keeper.change()).rejects.toMatchObject({
-    code: 'BAD_STATE_CHANGE',
-    message: expect.stringContaining('snapshot(value)'),
-  })
-  await keeper.change(true)
-  await keeper.store(true)
-  await keeper.change()
-})
+    const keeper = await actorOf(Keeper)
+    await keeper.store(false)
+    await expect(keeper.change()).rejects.toMatchObject({
+      code: 'BAD_STATE_CHANGE',
+      message: expect.stringContaining('snapshot(value)'),
+    })
+    await keeper.change(true)
+    await keeper.store(true)
+    await keeper.change()
+  },
+)
 
 test('[late-change-is-loud] a class with getState that changes after its method fails the next call', async () => {
   const late = Promise.withResolvers<void>()

@@ -1,4 +1,5 @@
 // Ordinary programs, call by call, on `this.state` and on plain objects. They agree, or the call with the mistake fails.
+// biome-ignore-all lint/suspicious/noAssignInExpressions: each program is one expression
 
 import { isDeepStrictEqual } from 'node:util'
 import { Ajv } from 'ajv'
@@ -77,10 +78,14 @@ const NOBODY = Object.freeze({ name: '', tags: Object.freeze([]) as unknown as s
 test.each<[string, Program]>([
   ['a copy by constructors', (self) => (self.state = byConstructor(self.state) as Self['state'])],
   ['dequal', ({ state }) => [dequal(state.granted, state.needed), dequal(newClub(), state)]],
-  ['isDeepStrictEqual', ({ state }) => [isDeepStrictEqual(newClub(), state), isDeepStrictEqual(state, newClub())]],
+  [
+    'isDeepStrictEqual',
+    ({ state }) => [isDeepStrictEqual(newClub(), state), isDeepStrictEqual(state, newClub())],
+  ],
   [
     'unique items by ajv',
-    ({ state }) => state.past.push({ n: 1 }) && new Ajv().validate({ type: 'array', uniqueItems: true }, state.past),
+    ({ state }) =>
+      state.past.push({ n: 1 }) && new Ajv().validate({ type: 'array', uniqueItems: true }, state.past),
   ],
   [
     'immer',
@@ -106,7 +111,8 @@ test.each<[string, Program]>([
 ])('%s works as on plain data', async (_, program) => {
   const call = newActor()
   const plain = { state: newClub() }
-  for (const each of [program, program, ({ state }: Self) => state]) expect(await call(each)).toEqual(each(plain))
+  for (const each of [program, program, ({ state }: Self) => state])
+    expect(await call(each)).toEqual(each(plain))
 })
 
 /** Stores a new object, and returns it. */

@@ -15,7 +15,12 @@ let reader: FieldReader | null | undefined
 export const privateFields: PrivateFields = (holder) => {
   const prototype: object | null = types.isProxy(holder) ? null : Object.getPrototypeOf(holder)
   // The inspector would describe each item of a list.
-  if (prototype === null || withoutFields.has(prototype) || Array.isArray(holder) || ArrayBuffer.isView(holder))
+  if (
+    prototype === null ||
+    withoutFields.has(prototype) ||
+    Array.isArray(holder) ||
+    ArrayBuffer.isView(holder)
+  )
     return []
   if (reader === undefined)
     reader = process.features.inspector && process.permission === undefined ? new FieldReader() : null

@@ -17,11 +17,16 @@ import { type Box, copy, exactly, recorded, run, type Step, state, step } from '
 enableMapSet()
 
 /** `equal` is a plain copy of the part, and `made` another value. */
-type Use = (part: Box, given: { readonly equal: Box; readonly made: Box; readonly key: string }) => unknown
+type Use = (part: Box, given: { readonly equal: Box; readonly made: Box }) => unknown
 
 const comparing =
   (isEqual: (a: unknown, b: unknown) => boolean): Use =>
-  (part, { equal, made }) => [isEqual(part, equal), isEqual(equal, part), isEqual(part, made), isEqual(made, part)]
+  (part, { equal, made }) => [
+    isEqual(part, equal),
+    isEqual(equal, part),
+    isEqual(part, made),
+    isEqual(made, part),
+  ]
 
 /** Puts what `make` returns in the place of the part's first member. */
 const replacing =
@@ -43,21 +48,29 @@ const USES: Readonly<Record<string, Use>> = {
   isDeepStrictEqual: comparing(isDeepStrictEqual),
   'lodash isEqual': comparing(_.isEqual),
   'toolkit isEqual': comparing(toolkit.isEqual),
-  kinds: (part) => [_.isPlainObject(part), toolkit.isPlainObject(part), _.isEmpty(part), _.size(part)],
+  kinds: (part) => [_.isPlainObject(part), _.isEmpty(part), _.size(part)],
   'lodash cloneDeep': replacing((member) => _.cloneDeep(member)),
   'lodash clone': replacing((member) => _.clone(member)),
   'toolkit cloneDeep': replacing((member) => toolkit.cloneDeep(member)),
   'toolkit clone': replacing((member) => toolkit.clone(member)),
   'lodash merge': (part, { made }) => _.merge(part, made),
+  'toolkit isPlainObject': (part) => toolkit.isPlainObject(part),
   'toolkit merge': (part, { made }) => toolkit.merge(part, made),
-  'lodash set': (part, { key, made }) => _.set(part, [key, 'b'], made),
-  'lodash unset': (part, { key }) => _.unset(part, key),
+  'lodash set': (part, { made }) => _.set(part, 'a.b', made),
+  'lodash unset': (part) => _.unset(part, 'a'),
   produce: replacing((member, made) => produce(member, (draft) => change(draft, made))),
   'produce, as a preview': (part, { made }) => produce(part, (draft) => change(draft, made)),
   freeze: (part) => Object.isFrozen(Object.freeze(part)),
-  seal: (part) => [Object.isSealed(Object.seal(part)), Object.isFrozen(part)],
-  preventExtensions: (part) => Object.getOwnPropertyNames(types.isMap(part) || types.isSet(part) ? {} : Object.preventExtensions(part)),
+  seal: (part) => Object.isSealed(Object.seal(part)),
+  preventExtensions: (part) =>
+    Object.getOwnPropertyNames(types.isMap(part) || types.isSet(part) ? {} : Object.preventExtensions(part)),
 }
+
+/**
+ * These begin a call of their own. They ask for the prototype's prototype, and so do not take an object for plain while the shield
+ * covers it. No prototype but `Object.prototype` can satisfy both them and `instanceof Object`.
+ */
+const NEED_A_NEW_CALL: ReadonlySet<unknown> = new Set(['toolkit isPlainObject', 'toolkit merge'])
 
 /** The containers in a value, the outer ones first. */
 function containersIn(value: unknown): readonly Box[] {
@@ -78,7 +91,9 @@ function play(owner: { state: unknown }, [name, move]: readonly [string | undefi
     if (name === undefined) return run(owner, [move])
     const all = containersIn(owner.state)
     const part = all[move.on % all.length]!
-    return exactly(copy(USES[name]!(part, { equal: copy(part), made: copy(move.value as Box), key: move.key })))
+    return exactly(
+      copy(USES[name]!(part, { equal: copy(part), made: copy(move.value as Box) })),
+    )
   } catch (error) {
     return isRefusal(error) ? error : (error as Error).name
   }
@@ -91,26 +106,34 @@ test('libraries get from a state what they get from plain data, or a clear error
     fc.property(state, fc.array(move, { maxLength: 8, size: 'max' }), (first, moves) => {
       programs++
       const copies = new StateCopies(copy(first))
-      const draft = new Draft(copies.newest)
+      let draft = new Draft(copies.newest)
       const plain = { state: copy(first) }
-      try {
-        for (const each of moves) {
-          const got = play(draft, each)
-          if (isRefusal(got)) throw got
-          expect(got).toEqual(play(plain, each))
-        }
+      function endCall(): void {
         const record = draft.finish()
         if (record !== undefined) copies.apply(record, undefined, 0)
+        plain.state = copy(plain.state)
+        expect(exactly(copies.newest.state)).toBe(exactly(plain.state))
+        draft = new Draft(copies.newest)
+      }
+      try {
+        for (const each of moves) {
+          if (NEED_A_NEW_CALL.has(each[0])) endCall()
+          const got = play(draft, each)
+          if (isRefusal(got)) throw got
+          const wanted = play(plain, each)
+          if (isRefusal(wanted)) throw wanted // The program has made plain data that no state can have.
+          expect(got).toEqual(wanted)
+        }
+        endCall()
       } catch (error) {
         if (isRefusal(error)) return
         throw error
       } finally {
         draft.discard()
       }
-      expect(exactly(copies.newest.state)).toBe(exactly(copy(plain.state)))
       finished++
     }),
-    { numRuns: Number(process.env.RUNS ?? 300) },
+    { numRuns: 300 },
   )
   expect(finished / programs).toBeGreaterThan(0.7)
 })

@@ -18,23 +18,29 @@ function follow(from: unknown, path: Path): Box {
 
 function keysOf(value: object | null): readonly string[] {
   if (value === null) return []
-  const own = Object.getOwnPropertyNames(value).filter((key) => !['caller', 'arguments', 'size'].includes(key))
+  const own = Object.getOwnPropertyNames(value).filter(
+    (key) => !['caller', 'arguments', 'size'].includes(key),
+  )
   return [...own, ...keysOf(Object.getPrototypeOf(value))]
 }
 
 /** Each shared object with the shortest path to it, found by reading every own and inherited key. */
 const PATHS = new Map<object, Path>()
 for (const name of Object.keys(data()))
-  for (const key of ['constructor', 'valueOf', 'toString']) PATHS.getOrInsert(follow(data(), [name, key]), [name, key])
+  for (const key of ['constructor', 'valueOf', 'toString'])
+    PATHS.getOrInsert(follow(data(), [name, key]), [name, key])
 for (const [object, path] of PATHS)
   for (const key of keysOf(object)) {
     const member = (object as Box)[key]
     if (Object(member) === member) PATHS.getOrInsert(member as object, [...path, key])
   }
 
-const descriptionOf = (object: object) => [
+/** Its items are compared by identity. */
+const descriptionOf = (object: object): readonly unknown[] => [
   Object.getPrototypeOf(object),
-  new Map(Object.entries(Object.getOwnPropertyDescriptors(object))),
+  ...Object.getOwnPropertyNames(object)
+    .sort()
+    .flatMap((key) => [key, ...Object.values(Object.getOwnPropertyDescriptor(object, key)!)]),
 ]
 
 const CHANGES: readonly ((object: Box, key: string) => boolean)[] = [
@@ -47,19 +53,32 @@ const CHANGES: readonly ((object: Box, key: string) => boolean)[] = [
 ]
 
 test('[built-ins-are-put-back] no assignment and no delete at the end of any path lasts', () => {
-  expect([...PATHS.keys()]).toEqual(expect.arrayContaining([Function.prototype, Object.prototype, Map.groupBy]))
+  expect([...PATHS.keys()]).toEqual(
+    expect.arrayContaining([Function.prototype, Object.prototype, Map.groupBy]),
+  )
   let refused = 0
   for (const [object, path] of PATHS) {
     const before = descriptionOf(object)
-    for (const key of [...Object.getOwnPropertyNames(object), 'added', '0', 'call', 'get', 'return', '__proto__'])
+    for (const key of [
+      ...Object.getOwnPropertyNames(object),
+      'added',
+      '0',
+      'call',
+      'get',
+      'return',
+      '__proto__',
+    ])
       for (const change of CHANGES) {
         try {
           recorded(data(), (state) => change(follow(state, path), key))
         } catch (error) {
-          expect(error, `${path} ${key}`).toMatchObject({ code: 'BAD_STATE_CHANGE' })
+          if (key === 'caller' || key === 'arguments') expect(error).toBeInstanceOf(Error) // Their setters throw.
+          else expect(error, `${path} ${key}`).toMatchObject({ code: 'BAD_STATE_CHANGE' })
           refused++
         }
-        expect(descriptionOf(object), `${path} ${key}`).toEqual(before)
+        const after = descriptionOf(object)
+        const isSame = after.length === before.length && after.every((item, at) => item === before[at])
+        expect(isSame, `${path} ${key}`).toBe(true)
       }
   }
   expect(refused).toBeGreaterThan(PATHS.size * 5)
@@ -77,9 +96,13 @@ test.each<[string, (state: Box) => unknown]>([
 
 test('[built-ins-are-put-back] nor one in an index function, or through the __proto__ of a frozen object', () => {
   const pollute = (object: Box) => (object['isAdmin'] = true)
-  expect(() => withViewOf({}, (view) => pollute(follow(view, ['constructor', 'prototype'])))).toThrow('use a Map')
+  expect(() => withViewOf({}, (view) => pollute(follow(view, ['constructor', 'prototype'])))).toThrow(
+    'use a Map',
+  )
   const store = (state: Box) => Object.assign(state, { made: Object.freeze({}) })
-  expect(() => recorded({}, (state) => pollute(follow(store(state), ['made', '__proto__'])))).toThrow('use a Map')
+  expect(() => recorded({}, (state) => pollute(follow(store(state), ['made', '__proto__'])))).toThrow(
+    'use a Map',
+  )
   expect('isAdmin' in {}).toBe(false)
 })
 
