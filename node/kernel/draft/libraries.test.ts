@@ -91,9 +91,7 @@ function play(owner: { state: unknown }, [name, move]: readonly [string | undefi
     if (name === undefined) return run(owner, [move])
     const all = containersIn(owner.state)
     const part = all[move.on % all.length]!
-    return exactly(
-      copy(USES[name]!(part, { equal: copy(part), made: copy(move.value as Box) })),
-    )
+    return exactly(copy(USES[name]!(part, { equal: copy(part), made: copy(move.value as Box) })))
   } catch (error) {
     return isRefusal(error) ? error : (error as Error).name
   }

@@ -72,7 +72,8 @@ test('[built-ins-are-put-back] no assignment and no delete at the end of any pat
         try {
           recorded(data(), (state) => change(follow(state, path), key))
         } catch (error) {
-          if (key === 'caller' || key === 'arguments') expect(error).toBeInstanceOf(Error) // Their setters throw.
+          if (key === 'caller' || key === 'arguments')
+            expect(error).toBeInstanceOf(Error) // Their setters throw.
           else expect(error, `${path} ${key}`).toMatchObject({ code: 'BAD_STATE_CHANGE' })
           refused++
         }
