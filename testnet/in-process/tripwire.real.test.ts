@@ -1,10 +1,10 @@
 // Changes every built-in to which keys lead from a state. That ends some of V8's optimisations for good, so it has its own process.
 
 import { expect, test } from 'vitest'
-import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { Actor } from '../../api/actor.ts'
-import { withViewOf } from './draft.ts'
-import { type Box, recorded } from './test-support/draft.ts'
+import { Actor } from '../../node/api/actor.ts'
+import { withViewOf } from '../../node/kernel/draft/draft.ts'
+import { type Box, recorded } from '../../node/kernel/draft/test-support/draft.ts'
+import { createTestMesh } from './index.ts'
 
 const data = () => ({ table: {}, list: [], map: new Map(), set: new Set() })
 type Path = readonly string[]
