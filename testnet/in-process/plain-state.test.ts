@@ -157,6 +157,7 @@ test('a view that a closure has kept is not silently missed by a search', async 
 
 test.each<[string, Program]>([
   ['copy it with snapshot(value)', ({ state }) => structuredClone(state.page)],
+  ['copy it with snapshot(value)', ({ state }) => structuredClone(Object.freeze(state.page))],
   ['make the instance in a getter', ({ state }) => state.past.push(new Wrapper({}))],
   ['this call has frozen it', ({ state }) => Object.freeze(state.past) && state.past.push(1)],
   [

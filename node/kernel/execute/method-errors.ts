@@ -18,6 +18,9 @@ export function refuseChange(info: TypeInfo, method: string, patches: Bytes | un
   )
 }
 
+/** A frozen view has lost its name, so the engine describes it like any other proxy. */
+const UNNAMED_PROXY = /^(#<Object>|\[object Array\]) could not be cloned/
+
 const KEEP_ITS_DATA =
   '. Store the data of the instance, and make the instance in a getter of the actor: get game() { return new Game(this.state.board) }'
 
@@ -27,6 +30,11 @@ export function explain(info: TypeInfo, method: string, error: unknown): unknown
     return new MeshError(
       'BAD_STATE_CHANGE',
       `${info.name}.${method}: the engine cannot clone a ${VIEW_NAME}, so copy it with snapshot(value) from actor-mesh`,
+    )
+  if (isA(error, DOMException) && error.name === 'DataCloneError' && UNNAMED_PROXY.test(error.message))
+    return new MeshError(
+      'BAD_STATE_CHANGE',
+      `${info.name}.${method}: ${error.message} If it is a ${VIEW_NAME}, copy it with snapshot(value) from actor-mesh`,
     )
   if (isRefusedWrite(error))
     return Object.assign(changedFrozen(`${info.name}.${method}: ${error.message}`), { cause: error })
