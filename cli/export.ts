@@ -32,7 +32,7 @@ With <type>/<name>, it writes the state of that actor as it is stored, also if i
 
   mesh export Account/ada > ada.jsonl
 
-Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing, or in an old version because its migration fails. Alarms, sends, workflows and half-done calls are left behind, and counted on standard error: "mesh backup" takes those too. The tags are:
+Without --follow, all states are of one moment, with every call that was answered before, and only the exit code 0 says that none is missing, or in an old version because its migration fails. Stored work and dead letters are left behind, and counted on standard error. The results of idempotency keys are left out, so a retry runs again in another mesh. "mesh backup" takes them all. The tags are:
 
   {"$date": "2030-01-31T00:00:00.000Z"}      a Date
   {"$Instant": "2030-01-31T00:00:00Z"}       and so for each class of Temporal
