@@ -301,6 +301,36 @@ test.each<[string, Program]>([
       ],
     },
   ],
+  [
+    'a call times out just as its method ends in a worker, and a deployment ends its late repeat',
+    {
+      seed: 327,
+      peers: 1,
+      types: ['Plain', 'Isolated', 'Relaxed', 'Isolated'],
+      app: [
+        call('call1', {
+          to: 1,
+          ops: [
+            call('call5'),
+            {
+              kind: 'race',
+              id: 'race13',
+              ops: [
+                { kind: 'tally', id: 'tally15', to: 1 },
+                call('call16', {
+                  key: 'derived',
+                  again: 'unanswered',
+                  timeoutMs: 1,
+                  ops: [{ kind: 'checkpoint', id: 'checkpoint18' }],
+                }),
+              ],
+            },
+          ],
+        }),
+      ],
+      faults: [{ kind: 'deployment', at: 'call5', events: 63 }],
+    },
+  ],
 ])('%s', async (_, program) => {
   const { findings, outcome } = await check(program)
   expect([findings, outcome?.faults.struck.length]).toEqual([[], program.faults.length])

@@ -246,6 +246,8 @@ export class Script {
     } catch (error) {
       if (!wantsRepeat(op, seenError(error))) throw error
       this.#world.repeated.add(op.id)
+      // The error has ended the call within its method's run, and the repeat comes too late to be an open write of that run.
+      if (this.#isRunning && this.#hasEnded) this.#world.heard.add(op.id)
       if (!this.#isRunning || this.#init.context?.type === 'Isolated') this.#world.repeatedLate.add(op.id)
       return callOnce(mesh, release, op, input, { timeoutMs: undefined, idempotencyKey })
     }
