@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
+import { builtInSamples } from '../../../checkpoint/test-support/built-ins.ts'
 import { realPause } from '../../ports/real-world.ts'
 import { connect, LOBBY, SESSION, served } from './test-support/served.ts'
 
@@ -114,6 +115,20 @@ describe('a WebSocket of a gateway', () => {
     expect(await ada.next()).toMatchObject(problem('ended', 'FORBIDDEN'))
     expect([await ada.next(), await ada.next()]).toMatchObject([{ kind: 'welcome' }, { kind: 'renew' }])
     ada.send({ kind: 'hello', session: SESSION, token: 'bob' })
+    expect(await ada.next()).toMatchObject(problem('closing', 'UNAUTHENTICATED'))
+  })
+
+  it('is closed when a Temporal value of its user changes, but not when only the order of its keys does', async () => {
+    const { date } = builtInSamples()
+    let trials: object = { chat: date, rooms: new Set([date.add({ days: 1 })]) }
+    const { signIn } = await served({ login: (id) => ({ id, trials }), limits: { renewMs: 1 } })
+    const ada = await signIn()
+    expect((await ada.next()).kind).toBe('renew')
+    trials = { rooms: new Set([date.add({ days: 1 })]), chat: date }
+    ada.send({ kind: 'hello', session: SESSION, token: 'ada' })
+    expect([await ada.next(), await ada.next()]).toMatchObject([{ kind: 'welcome' }, { kind: 'renew' }])
+    trials = { ...trials, rooms: new Set([date]) }
+    ada.send({ kind: 'hello', session: SESSION, token: 'ada' })
     expect(await ada.next()).toMatchObject(problem('closing', 'UNAUTHENTICATED'))
   })
 
