@@ -189,6 +189,20 @@ export const ERROR: BuiltIn = {
   },
 }
 
+/** The data of an error that a gateway's client may see [errors-show-no-server]. */
+export function shownOfError(error: Error): ErrorData {
+  const [type, name, message, hidden, { remoteStack, ...own }] = ERROR.toData(error) as ErrorData
+  // The `data` of an ActorError has the members of what an actor has thrown, with the stacks of the errors among them.
+  // Only a PublicError has a `status`, and its `data` is meant for clients.
+  const isPassedOn = remoteStack !== undefined && own['status'] === undefined
+  const { syscall, cmd } = isPassedOn ? Object(own['data']) : own
+  const { code } = own
+  const text = typeof code === 'string' ? code : name
+  if ((syscall ?? cmd) !== undefined || text.endsWith('MODULE_NOT_FOUND'))
+    return [type, name, text, {}, { code }]
+  return [type, name, message, hidden, isPassedOn ? { ...own, data: {} } : own]
+}
+
 const BY_NAME: ReadonlyMap<unknown, BuiltIn> = new Map(
   [...Object.entries(TEMPORAL_ARGUMENTS).map(temporalKind), URL_KIND, REG_EXP, ARRAY_BUFFER, ERROR].map(
     (kind) => [kind.name, kind],

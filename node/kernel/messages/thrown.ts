@@ -2,7 +2,7 @@
 // a proxy, a toString. Nothing here throws, and the size of the result is limited, so the caller always gets an answer.
 
 import { isError as isAnyError } from '../../../checkpoint/realms.ts'
-import { builtInOf } from '../../../checkpoint/records/built-ins.ts'
+import { builtInOf, shownOfError } from '../../../checkpoint/records/built-ins.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
@@ -64,6 +64,8 @@ export class PlainCopies {
   #sizeLeft = MAX_SIZE
   /** The containers around the current value, to notice a value that contains itself. */
   readonly #above = new Set<unknown>()
+  /** The properties that are being copied are the data of a PublicError. */
+  #isPublic = false
 
   text(text: string): string {
     const kept = text.length > this.#sizeLeft ? `${text.slice(0, this.#sizeLeft)}…` : text
@@ -72,7 +74,8 @@ export class PlainCopies {
   }
 
   /** Returns the encoded properties. Each is copied separately, so that a property that cannot be sent costs no other. */
-  properties(of: object, keys: readonly string[]): Uint8Array {
+  properties(of: object, keys: readonly string[], isPublic = false): Uint8Array {
+    this.#isPublic = isPublic
     const kept: [string, unknown][] = []
     for (const key of keys) {
       const value = this.#member(of, key, 0)
@@ -106,6 +109,10 @@ export class PlainCopies {
     if (value instanceof Map)
       return new Map(this.#some(value).map(([key, item]) => [inner(key), inner(item)]))
     if (!isError(value) && !isPlain(value)) return this.#instance(value)
+    if (this.#isPublic && isError(value)) {
+      const [, name, message, , own] = shownOfError(value) // [errors-show-no-server]
+      return this.#object({ name, message, ...own }, depth)
+    }
     const keys = this.#some([...(isError(value) ? ERROR_KEYS : []), ...Object.keys(value)])
     return Object.fromEntries(
       keys.filter((key) => key !== '__proto__').map((key) => [key, this.#member(value, key, depth + 1)]),

@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { builtInSamples, comparable } from '../../../checkpoint/test-support/built-ins.ts'
 import { createTestMesh } from '../../../testnet/in-process/index.ts'
-import { Actor, type Connection } from '../../index.ts'
+import { Actor, type Connection, PublicError } from '../../index.ts'
 import { createGateway } from '../http/index.ts'
 import { decodeGatewayMessage, encodeBody, encodeMessage } from '../http/protocol.ts'
 import { connect, SESSION } from '../http/test-support/served.ts'
@@ -46,6 +46,9 @@ class Shelf extends Actor {
       await other.wrap().catch(caught),
     ]
   }
+  async refuse(): Promise<void> {
+    throw new PublicError('REFUSED', 'No.', { data: { reasons: await this.failures() } })
+  }
   protected override onMessage(connection: Connection, message: unknown): void {
     connection.send(typeof message === 'string' ? this.sample(message as Sample) : message)
   }
@@ -65,6 +68,7 @@ async function serve(options?: Partial<ClientOptions>) {
           get: [],
           sample: [z.enum(Object.keys(SAMPLES) as Sample[])],
           failures: [],
+          refuse: [],
         },
         connect: z.unknown(),
       }),
@@ -153,6 +157,13 @@ test('[errors-show-no-server]: not those of Node.js, and not those of another ac
     expect(text).toMatch(/ENOENT.*outer.*inner/)
     expect(text).not.toMatch(/stack|missing|\.ts|client\//i)
   }
+})
+
+test('[errors-show-no-server]: nor those in the data of a PublicError', async () => {
+  const { post } = await serve()
+  const text = await (await post('refuse')).text()
+  expect(text).toMatch(/ENOENT.*outer/)
+  expect(text).not.toMatch(/stack|missing|\.ts|client\//i)
 })
 
 test('[unreadable-value-fails-alone]: without Temporal, a call, a watch and a message fail, and the rest goes on', async () => {

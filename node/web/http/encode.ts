@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto'
 import { types } from 'node:util'
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
+import { shownOfError } from '../../../checkpoint/records/built-ins.ts'
 import { weigh } from '../../../checkpoint/records/pieces.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 import { weightOf } from '../../../checkpoint/records/weight.ts'
@@ -12,7 +13,7 @@ import { difference, isObject } from '../../kernel/draft/diff.ts'
 import { hasHeapFor } from '../../ports/heap.ts'
 import type { Encoding } from './decode.ts'
 import { RequestRefused } from './problems.ts'
-import { encodeBody, shownOfError } from './protocol.ts'
+import { encodeBody } from './protocol.ts'
 
 /** A value of up to this size is encoded without a look at the heap. */
 const SMALL_BYTES = 64 * 1024
