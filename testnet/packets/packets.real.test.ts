@@ -96,34 +96,30 @@ test('proxies cannot lose packets, and say which option can', async () => {
 
 const found = packetsHere()
 
-test.skipIf('missing' in found)(
-  'packets are lost, TCP sends them again, and no call is lost',
-  async () => {
-    const net = await createTestnet(3, { links: 'packets', teardown: onTestFinished })
-    await net.call(0, 'Ledger', 'a', 'tokens')
-    const host = await net.hostOf('Ledger', 'a')
-    const [caller, other] = net.peers.map(({ number }) => number).filter((number) => number !== host)
-    const acknowledged: string[] = []
-    const before = net.links.packets!
-    expect(before.lost).toBe(0)
-    for (const loss of [0.3, 1]) {
-      net.links.update([
-        { from: host, to: other!, change: { loss } },
-        { from: other!, to: host, change: { loss } },
-      ])
-      for (let n = 0; n < 10 || net.links.packets!.lost < 10; n++) {
-        await net.call(caller!, 'Ledger', 'a', 'add', [`${loss}-${n}`])
-        acknowledged.push(`${loss}-${n}`)
-      }
+test.skipIf('missing' in found)('packets are lost, TCP sends them again, and no call is lost', async () => {
+  const net = await createTestnet(3, { links: 'packets', teardown: onTestFinished })
+  await net.call(0, 'Ledger', 'a', 'tokens')
+  const host = await net.hostOf('Ledger', 'a')
+  const [caller, other] = net.peers.map(({ number }) => number).filter((number) => number !== host)
+  const acknowledged: string[] = []
+  const before = net.links.packets!
+  expect(before.lost).toBe(0)
+  for (const loss of [0.3, 1]) {
+    net.links.update([
+      { from: host, to: other!, change: { loss } },
+      { from: other!, to: host, change: { loss } },
+    ])
+    for (let n = 0; n < 10 || net.links.packets!.lost < 10; n++) {
+      await net.call(caller!, 'Ledger', 'a', 'add', [`${loss}-${n}`])
+      acknowledged.push(`${loss}-${n}`)
     }
-    net.links.healAll()
-    net.links.reset(host, caller!)
-    const after = net.links.packets!
-    expect(after.retransmitted).toBeGreaterThan(before.retransmitted)
-    await net.settled()
-    for (const { number } of net.peers)
-      expect(await net.call(number, 'Ledger', 'a', 'tokens')).toEqual(acknowledged)
-    expect(net.links.packets!.lost).toBe(after.lost)
-  },
-  60_000,
-)
+  }
+  net.links.healAll()
+  net.links.reset(host, caller!)
+  const after = net.links.packets!
+  expect(after.retransmitted).toBeGreaterThan(before.retransmitted)
+  await net.settled()
+  for (const { number } of net.peers)
+    expect(await net.call(number, 'Ledger', 'a', 'tokens')).toEqual(acknowledged)
+  expect(net.links.packets!.lost).toBe(after.lost)
+})
