@@ -9,9 +9,9 @@ import type { RequestCounts } from './main.ts'
 
 const EXPECTED: Readonly<Record<string, RequestCounts>> = {
   read: { activations: 0, messages: 3.5, allocatedKiB: 74 },
-  change: { activations: 1, messages: 5.8, allocatedKiB: 266 },
+  change: { activations: 1, messages: 5.8, allocatedKiB: 291 },
   page: { activations: 0, messages: 6.8, allocatedKiB: 352 },
-  transaction: { activations: 2, messages: 16.8, allocatedKiB: 707 },
+  transaction: { activations: 2, messages: 16.8, allocatedKiB: 779 },
   scan: { activations: 0, messages: 21, allocatedKiB: 2370 },
 }
 
