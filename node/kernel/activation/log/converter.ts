@@ -97,7 +97,9 @@ export class Converter {
   }
 
   async #convertForStart(log: ActorLog, construct: ConstructObject, signal: AbortSignal): Promise<ActorLog> {
-    const [info, { mesh, reports, makeRef, clock }, { entry }] = [this.#info, this.#services, this.#log]
+    const info = this.#info
+    const { mesh, reports, makeRef, clock } = this.#services
+    const { entry } = this.#log
     const { peers, shards } = registryOf(mesh)
     // Ask for a newer owner only if a peer has that class. Otherwise one state would orphan its shard, or undo a downgrade.
     if (
